@@ -1,5 +1,5 @@
 import type { EventPattern } from './event-pattern.ts';
-import type { FunctionSpec } from './host.ts';
+import type { FunctionSpec } from './function-process.ts';
 import type { Timing } from './triggers/schedule.ts';
 
 /** A deployment as the laptop runs it. It comes from a synthesised CDK app, or from `example.ts`. */

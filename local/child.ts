@@ -1,50 +1,58 @@
 /** A function's process. Like a Lambda sandbox, it runs one event at a time and is killed from outside on a timeout. */
+import { randomUUID } from 'node:crypto';
 import { flushCompileCache } from 'node:module';
 import { pathToFileURL } from 'node:url';
-import { type ChildMessage, describeError, type Invocation } from './child-protocol.ts';
 
-type Handler = (event: unknown, context: unknown) => unknown;
+/** What the host sends. */
+export interface Invocation {
+  readonly event: unknown;
+  readonly timeoutMs: number;
+}
 
-const say = (message: ChildMessage, then?: () => void): void => {
-  if (process.connected) process.send?.(message, undefined, undefined, () => then?.());
-};
+/** An error as Lambda reports it. */
+export interface FunctionError {
+  readonly errorType: string;
+  readonly errorMessage: string;
+  readonly trace?: string | undefined;
+}
+
+/** What this process sends: one reply for loading the module, and one for each invocation. */
+export type Reply = { readonly result: unknown } | { readonly error: FunctionError };
 
 // This process must not outlive its host.
 process.on('disconnect', () => process.exit(0));
 
 const [entry = '', exported = 'handler'] = process.argv.slice(2);
-
-try {
+await reply(async () => {
   const module = await import(pathToFileURL(entry).href);
   // Node cannot always detect the named exports of a CommonJS bundle.
-  const handler: Handler | undefined = module[exported] ?? module.default?.[exported];
+  const handler = module[exported] ?? module.default?.[exported];
   if (typeof handler !== 'function') throw new TypeError(`${entry} exports no function named ${exported}`);
-  process.on('message', (message: Invocation) => {
-    if (message.type === 'invoke') void run(handler, message);
-  });
+  process.on('message', ({ event, timeoutMs }: Invocation) =>
+    reply(() => handler(event, contextOf(timeoutMs))),
+  );
   // Node would write its compile cache at exit, but this process usually gets killed.
   flushCompileCache();
-  say({ type: 'ready' });
-} catch (error) {
-  say({ type: 'init-error', error: describeError(error) }, () => process.exit(1));
-}
+});
 
-async function run(handler: Handler, invocation: Invocation): Promise<void> {
-  const { requestId, event } = invocation;
+async function reply(work: () => unknown): Promise<void> {
+  const send = (message: Reply) =>
+    process.connected && process.send?.({ relaybox: message }, () => undefined);
   try {
-    const result = await handler(event, contextOf(invocation));
-    say({ type: 'result', requestId, result: result === undefined ? null : result });
+    send({ result: (await work()) ?? null });
   } catch (error) {
-    say({ type: 'error', requestId, error: describeError(error) });
+    const { name, message, stack } =
+      error instanceof Error ? error : { name: typeof error, message: String(error), stack: '' };
+    send({ error: { errorType: name, errorMessage: message, trace: stack } });
   }
 }
 
 /** The context object that Lambda's runtime passes. */
-function contextOf({ requestId, timeoutMs }: Invocation): Record<string, unknown> {
+function contextOf(timeoutMs: number): Record<string, unknown> {
   const name = process.env['AWS_LAMBDA_FUNCTION_NAME'] ?? '';
   const end = Date.now() + timeoutMs;
   return {
-    awsRequestId: requestId,
+    awsRequestId: randomUUID(),
     functionName: name,
     functionVersion: '$LATEST',
     invokedFunctionArn: `arn:aws:lambda:${process.env['AWS_REGION']}:000000000000:function:${name}`,

@@ -7,43 +7,39 @@ import { sqlFiles } from '../shared/testing/database.ts';
 import type { Cleanup } from './cleanup.ts';
 import { keepPostgres } from './kept-postgres.ts';
 
-/** Names a server to use instead of the embedded one. A database is created there, and dropped at the end. */
-const serverVariable = 'RELAYBOX_LOCAL_POSTGRES_URL';
-
 export type EngineName = 'postgres' | 'sqlserver';
 
-/** Creates an empty database and returns its URL. Starts an embedded server unless the environment names one. */
+/**
+ * Creates an empty database and returns its URL. Starts an embedded server unless the environment names one.
+ * The database is gone after the cleanup.
+ */
 export async function openDatabase(cleanup: Cleanup, engine: EngineName = 'postgres'): Promise<string> {
-  if (engine === 'sqlserver') {
-    const { openSqlServer } = await import('./sqlserver.ts');
-    return await openSqlServer(cleanup);
+  const variable = engine === 'postgres' ? 'RELAYBOX_LOCAL_POSTGRES_URL' : 'RELAYBOX_SQLSERVER_URL';
+  const server =
+    engine === 'postgres' ? process.env[variable] : (await import('./sqlserver.ts')).sqlServerUrl();
+  if (!server) {
+    const embedded = keepPostgres();
+    cleanup.defer(() => embedded.stop());
+    return (await createPostgresDatabase(await embedded.url, 'app')).url;
   }
-  const given = process.env[serverVariable];
-  if (given) return await createDatabase(given, cleanup);
-  const server = keepPostgres();
-  cleanup.defer(() => server.stop());
-  return await createDatabase(await server.url, cleanup, { dropped: false });
+  // A shared server may host several runs at once.
+  const name = `local_${randomUUID().slice(0, 8)}`;
+  const create =
+    engine === 'postgres' ? createPostgresDatabase : (await import('./sqlserver.ts')).createSqlServerDatabase;
+  const { url, drop } = await create(server, name).catch((cause: Error) => {
+    throw new Error(
+      `Could not create a database on the server that ${variable} points to: ${cause.message}`,
+      { cause },
+    );
+  });
+  cleanup.defer(drop);
+  return url;
 }
 
-async function createDatabase(server: string, cleanup: Cleanup, { dropped = true } = {}): Promise<string> {
-  // A shared server may host several runs at once.
-  const name = dropped ? `local_${randomUUID().slice(0, 8)}` : 'app';
-  try {
-    await withClient(server, (client) => client.query(`CREATE DATABASE ${name}`));
-  } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new Error(`Could not create a database on the server that ${serverVariable} points to: ${reason}`, {
-      cause: error,
-    });
-  }
-  if (dropped) {
-    cleanup.defer(() =>
-      withClient(server, (client) => client.query(`DROP DATABASE IF EXISTS ${name} WITH (FORCE)`)),
-    );
-  }
-  const url = new URL(server);
-  url.pathname = `/${name}`;
-  return url.href;
+async function createPostgresDatabase(server: string, name: string) {
+  await runOnPostgres(server, `CREATE DATABASE ${name}`);
+  const url = Object.assign(new URL(server), { pathname: name }).href;
+  return { url, drop: () => runOnPostgres(server, `DROP DATABASE IF EXISTS ${name} WITH (FORCE)`) };
 }
 
 /** Runs SQL files and folders, in the same order as `testRelaybox`. */
@@ -51,7 +47,7 @@ export async function runSqlFiles(url: string, engine: EngineName, paths: readon
   for (const file of paths.flatMap(sqlFiles)) {
     const sql = await readFile(file, 'utf8');
     try {
-      if (engine === 'postgres') await withClient(url, (client) => client.query(sql));
+      if (engine === 'postgres') await runOnPostgres(url, sql);
       else await (await import('./sqlserver.ts')).asAdmin(url, (client) => client.batch(sql));
     } catch (error) {
       throw new UsageError(`${file} failed: ${errorText(error)}`);
@@ -59,13 +55,9 @@ export async function runSqlFiles(url: string, engine: EngineName, paths: readon
   }
 }
 
-async function withClient(url: string, work: (client: pg.Client) => Promise<unknown>): Promise<void> {
+async function runOnPostgres(url: string, sql: string): Promise<void> {
   const client = new pg.Client({ connectionString: url, connectionTimeoutMillis: 5000 });
   client.on('error', () => undefined);
   await client.connect();
-  try {
-    await work(client);
-  } finally {
-    await client.end();
-  }
+  await client.query(sql).finally(() => client.end());
 }

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { type EventPattern, matches } from './event-pattern.ts';
 import { answerJson, BodyTooLarge, closeNow, listenOnLoopback, readBody } from './http.ts';
-import { entryBytes, type PutEventsEntry, type Refusal, refuseCall, refuseEntry } from './put-events.ts';
+import { entryBytes, type PutEventsEntry, refuseCall, refuseEntry } from './put-events.ts';
 import { localArn, localAws } from './sqs.ts';
 
 /** Sends matching events to its targets. */
@@ -33,7 +33,6 @@ export interface EventBridgeOptions {
   /** Names of the buses that exist; `default` always does. */
   readonly buses: readonly string[];
   readonly rules: readonly Rule[];
-  readonly port?: number;
   readonly onEvent?: (event: AcceptedEvent) => void;
 }
 
@@ -55,14 +54,9 @@ export async function startEventBridge(options: EventBridgeOptions): Promise<Loc
       const refusal = refuseEntry(entry);
       const EventId = randomUUID();
       // Delivery comes before the answer, so a test that has the answer can count what arrived.
-      if (!refusal)
-        await route(
-          busName(entry.EventBusName ?? 'default'),
-          eventText(EventId, entry),
-          0,
-          entryBytes(entry),
-        );
-      results.push(refusal ? { ErrorCode: refusal.code, ErrorMessage: refusal.message } : { EventId });
+      const bus = busName(entry.EventBusName);
+      if (!refusal) await route(bus, eventText(EventId, entry), 0, entryBytes(entry));
+      results.push(refusal ?? { EventId });
     }
     return { FailedEntryCount: results.filter((result) => 'ErrorCode' in result).length, Entries: results };
   }
@@ -72,57 +66,39 @@ export async function startEventBridge(options: EventBridgeOptions): Promise<Loc
     const { id, source, 'detail-type': detailType } = event;
     const lost = !exists(bus);
     const rules = options.rules.filter((rule) => !lost && rule.bus === bus && matches(rule.pattern, event));
-    options.onEvent?.({
-      bus,
-      id,
-      source,
-      detailType,
-      detail: JSON.stringify(event.detail),
-      rules: rules.map(({ name }) => name),
-      bytes,
-      lost,
-    });
+    const [detail, names] = [JSON.stringify(event.detail), rules.map(({ name }) => name)];
+    options.onEvent?.({ bus, id, source, detailType, detail, rules: names, bytes, lost });
     for (const rule of rules) await rule.deliver(text, hops);
   }
 
-  function describe(name: string): Refusal | { Name: string; Arn: string } {
-    const bus = busName(name);
-    if (!exists(bus)) {
-      return { code: 'ResourceNotFoundException', message: `Event bus ${bus} does not exist.` };
-    }
-    return { Name: bus, Arn: localArn('events', `event-bus/${bus}`) };
-  }
-
   async function handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const text = (await readBody(request, 8 * 1024 * 1024)).toString('utf8');
-    const input = JSON.parse(text || '{}') as { Entries?: unknown; Name?: string };
-    switch (request.headers['x-amz-target']) {
-      case 'AWSEvents.PutEvents': {
-        const refusal = refuseCall(input.Entries);
-        if (refusal) return refuse(response, refusal);
-        return answerJson(response, 200, await putEvents(input.Entries as PutEventsEntry[]), jsonProtocol);
-      }
-      case 'AWSEvents.DescribeEventBus': {
-        const answer = describe(input.Name ?? 'default');
-        return 'code' in answer ? refuse(response, answer) : answerJson(response, 200, answer, jsonProtocol);
-      }
-      default:
-        return refuse(response, {
-          code: 'UnknownOperationException',
-          message: 'relaybox local emulates only SQS, SNS and EventBridge.',
-        });
+    const { Entries, Name } = JSON.parse(String(await readBody(request, 8 * 1024 * 1024)) || '{}');
+    const operation = request.headers['x-amz-target'];
+    if (operation === 'AWSEvents.PutEvents') {
+      const reason = refuseCall(Array.isArray(Entries) ? Entries : []);
+      if (reason) return refuse(response, 'ValidationException', reason);
+      return answerJson(response, 200, await putEvents(Entries), jsonProtocol);
     }
+    if (operation !== 'AWSEvents.DescribeEventBus')
+      return refuse(
+        response,
+        'UnknownOperationException',
+        'relaybox local emulates only SQS, SNS and EventBridge.',
+      );
+    const bus = busName(Name);
+    if (!exists(bus))
+      return refuse(response, 'ResourceNotFoundException', `Event bus ${bus} does not exist.`);
+    answerJson(response, 200, { Name: bus, Arn: localArn('events', `event-bus/${bus}`) }, jsonProtocol);
   }
 
-  const server = createServer((request, response) => {
-    handle(request, response).catch((error: unknown) => {
-      if (error instanceof SyntaxError || error instanceof BodyTooLarge) {
-        return refuse(response, { code: 'SerializationException', message: error.message });
-      }
-      return answerJson(response, 500, { __type: 'InternalException', message: String(error) }, jsonProtocol);
-    });
-  });
-  const port = await listenOnLoopback(server, options.port ?? 0);
+  const server = createServer((request, response) =>
+    handle(request, response).catch((error: unknown) =>
+      error instanceof SyntaxError || error instanceof BodyTooLarge
+        ? refuse(response, 'SerializationException', error.message)
+        : refuse(response, 'InternalException', String(error), 500),
+    ),
+  );
+  const port = await listenOnLoopback(server, 0);
   return {
     endpoint: `http://127.0.0.1:${port}`,
     forward: (bus, event) => route(bus, event, 1),
@@ -132,11 +108,11 @@ export async function startEventBridge(options: EventBridgeOptions): Promise<Loc
 
 const jsonProtocol = { 'content-type': 'application/x-amz-json-1.1' };
 
-function refuse(response: ServerResponse, { code, message }: Refusal): void {
-  answerJson(response, 400, { __type: code, message }, { ...jsonProtocol, 'x-amzn-errortype': code });
+function refuse(response: ServerResponse, code: string, message: string, status = 400): void {
+  answerJson(response, status, { __type: code, message }, { ...jsonProtocol, 'x-amzn-errortype': code });
 }
 
-function busName(nameOrArn: string): string {
+function busName(nameOrArn = 'default'): string {
   return nameOrArn.startsWith('arn:') ? (nameOrArn.split('/').pop() ?? nameOrArn) : nameOrArn;
 }
 

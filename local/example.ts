@@ -1,8 +1,8 @@
 import { fileURLToPath } from 'node:url';
 import type { App, Channel } from './app.ts';
 import type { EngineName } from './database.ts';
-import type { FunctionSpec } from './host.ts';
-import { localArn, localAws } from './sqs.ts';
+import type { FunctionSpec } from './function-process.ts';
+import { localAws, redrivePolicy } from './sqs.ts';
 
 /** What the demo changes in the example. */
 export interface ExampleOptions {
@@ -59,10 +59,7 @@ export function exampleApp(sqsUrl: string, options: ExampleOptions = {}): App {
 }
 
 function withDeadLetters(name: string, visibilitySeconds: number): Channel[] {
-  const RedrivePolicy = JSON.stringify({
-    deadLetterTargetArn: localArn('sqs', `${name}-dead`),
-    maxReceiveCount: 20,
-  });
+  const RedrivePolicy = redrivePolicy(`${name}-dead`, 20);
   return [
     { name: `${name}-dead` },
     { name, attributes: { VisibilityTimeout: String(visibilitySeconds), RedrivePolicy } },

@@ -1,5 +1,8 @@
+import { once } from 'node:events';
 import { Agent, createServer, type IncomingMessage, type ServerResponse, request as send } from 'node:http';
-import { answerJson, closeNow, listenOnLoopback, readBody } from './http.ts';
+import { buffer } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { answerJson, closeNow, listenOnLoopback } from './http.ts';
 
 /** A request on its way to a broker, as rules see it. */
 export interface GateRequest {
@@ -55,76 +58,58 @@ export interface FaultGate {
 
 /** Opens a gate on loopback in front of an endpoint. */
 export async function openGate(endpoint: string): Promise<FaultGate> {
-  const rules: { rule: FaultRule; left: number }[] = [];
+  const rules = new Set<FaultRule & { left: number }>();
   const agent = new Agent({ keepAlive: true });
-  const goal = new URL(endpoint);
 
   function decide(request: GateRequest): Fault | undefined {
-    const found = rules.find(({ rule, left }) => left > 0 && (rule.match?.(request) ?? true));
-    if (!found) return undefined;
-    found.left -= 1;
-    if (found.left <= 0) rules.splice(rules.indexOf(found), 1);
-    found.rule.onHit?.(request);
-    return found.rule.fault;
+    const rule = [...rules].find(({ left, match }) => left > 0 && (match?.(request) ?? true));
+    if (!rule) return undefined;
+    rule.left -= 1;
+    rule.onHit?.(request);
+    return rule.fault;
   }
 
   async function handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const body = await readBody(request, 8 * 1024 * 1024);
+    const { method, url: path, headers } = request;
+    const body = await buffer(request);
     const fault = decide({
-      target: String(request.headers['x-amz-target'] ?? ''),
-      body: body.toString('utf8'),
-      userAgent: String(request.headers['user-agent'] ?? ''),
+      target: String(headers['x-amz-target'] ?? ''),
+      body: String(body),
+      userAgent: headers['user-agent'] ?? '',
     });
-    if (fault?.kind === 'status') {
-      return answerJson(response, fault.status, {
-        __type: 'InternalFailure',
-        message: 'Injected failure',
-      });
-    }
-    if (fault?.kind === 'entries') return answerJson(response, 200, everyEntryFailed(body.toString('utf8')));
-    if (fault?.kind === 'reset') return breakOff(response);
-    if (fault?.kind === 'delay') await new Promise((resolve) => setTimeout(resolve, fault.ms));
-    if (fault?.kind === 'hold' && fault.when === 'before' && (await fault.until()) === 'break off') {
-      return breakOff(response);
-    }
+    const brokenOff = async (when: 'before' | 'after') =>
+      fault?.kind === 'hold' && fault.when === when && (await fault.until()) === 'break off';
+    if (fault?.kind === 'status')
+      return answerJson(response, fault.status, { __type: 'InternalFailure', message: 'Injected failure' });
+    if (fault?.kind === 'entries') return answerJson(response, 200, everyEntryFailed(String(body)));
+    if (fault?.kind === 'delay') await sleep(fault.ms);
+    if (fault?.kind === 'reset' || (await brokenOff('before'))) return breakOff(response);
     if (response.destroyed) return;
-    const answer = await forward(request, body, { agent, goal });
-    const lost =
-      fault?.kind === 'lost-reply' ||
-      (fault?.kind === 'hold' && fault.when === 'after' && (await fault.until()) === 'break off');
-    if (lost) return breakOff(response);
-    response.writeHead(answer.status, answer.headers);
-    response.end(answer.body);
+    // A failure after the response has begun also ends the reading of its body, which reports it.
+    const onward = send(endpoint, { agent, method, path, headers }).on('error', () => undefined);
+    const [reply] = (await once(onward.end(body), 'response')) as [IncomingMessage];
+    const answer = await buffer(reply);
+    if (fault?.kind === 'lost-reply' || (await brokenOff('after'))) return breakOff(response);
+    const { connection: _, 'transfer-encoding': __, ...kept } = reply.headers;
+    response.writeHead(reply.statusCode ?? 502, { ...kept, 'content-length': answer.length }).end(answer);
   }
 
-  const create = () =>
-    createServer((request, response) => {
-      handle(request, response).catch(() => breakOff(response));
-    });
-  let server = create();
+  const server = createServer((request, response) =>
+    handle(request, response).catch(() => breakOff(response)),
+  );
   const port = await listenOnLoopback(server, 0);
   return {
     url: `http://127.0.0.1:${port}`,
     inject(rule) {
-      const entry = { rule, left: rule.times ?? Number.POSITIVE_INFINITY };
-      rules.push(entry);
-      return () => {
-        const index = rules.indexOf(entry);
-        if (index >= 0) rules.splice(index, 1);
-      };
+      const entry = { ...rule, left: rule.times ?? Number.POSITIVE_INFINITY };
+      rules.add(entry);
+      return () => void rules.delete(entry);
     },
-    async down() {
-      await closeNow(server);
-    },
+    down: () => closeNow(server),
     async up() {
-      if (server.listening) return;
-      server = create();
-      await listenOnLoopback(server, port);
+      if (!server.listening) await listenOnLoopback(server, port);
     },
-    async stop() {
-      await closeNow(server);
-      agent.destroy();
-    },
+    stop: () => closeNow(server).then(() => agent.destroy()),
   };
 }
 
@@ -142,40 +127,4 @@ function everyEntryFailed(body: string): object {
 
 function breakOff(response: ServerResponse): void {
   response.socket?.resetAndDestroy();
-}
-
-interface Answer {
-  readonly status: number;
-  readonly headers: Record<string, string | string[]>;
-  readonly body: Buffer;
-}
-
-async function forward(
-  request: IncomingMessage,
-  body: Buffer,
-  { agent, goal }: { agent: Agent; goal: URL },
-): Promise<Answer> {
-  return await new Promise((resolve, reject) => {
-    const onward = send(
-      {
-        agent,
-        host: goal.hostname,
-        port: goal.port,
-        method: request.method,
-        path: request.url,
-        headers: request.headers,
-      },
-      (reply) => {
-        readBody(reply, 16 * 1024 * 1024).then((bytes) => {
-          const { connection: _, 'transfer-encoding': __, ...rest } = reply.headers;
-          const headers: Record<string, string | string[]> = {};
-          for (const [name, value] of Object.entries(rest)) if (value !== undefined) headers[name] = value;
-          headers['content-length'] = String(bytes.length);
-          resolve({ status: reply.statusCode ?? 502, headers, body: bytes });
-        }, reject);
-      },
-    );
-    onward.once('error', reject);
-    onward.end(body);
-  });
 }

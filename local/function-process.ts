@@ -1,156 +1,139 @@
 import { type ChildProcess, fork } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
 import { extname } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { ChildMessage, FunctionError, Invocation } from './child-protocol.ts';
+import type { FunctionError, Invocation, Reply } from './child.ts';
+import { localAws } from './sqs.ts';
 
-/** How one process of a function is started. */
-export interface ProcessSettings {
+/** A function as deployed: its code, settings and size. */
+export interface FunctionSpec {
   readonly name: string;
-  /** Unique among the function's processes. */
-  readonly instance: string;
   /** Path of the module that exports `handler`. */
   readonly entry: string;
-  readonly handler: string;
+  /** The function inherits only a few basic variables from the host. */
   readonly env: Readonly<Record<string, string>>;
-  readonly memoryMb: number;
-  readonly onLog: (line: string) => void;
+  readonly timeoutMs: number;
+  /** @default 256 */
+  readonly memoryMb?: number;
+  /** Events that may run at the same time, each in a process of its own. @default 1 */
+  readonly concurrency?: number;
+  /** The exported function's name. @default 'handler' */
+  readonly handler?: string;
+  /** Starts no process until the first event. */
+  readonly cold?: boolean;
 }
 
 /** The function threw, timed out or exited. */
 export class InvocationFailed extends Error {
+  override readonly name = 'InvocationFailed';
   readonly errorType: string;
   readonly trace: string;
 
-  constructor(functionName: string, error: FunctionError) {
-    super(`${functionName}: ${error.errorType}: ${error.errorMessage}`);
-    this.name = 'InvocationFailed';
-    this.errorType = error.errorType;
-    this.trace = error.trace;
+  constructor(functionName: string, { errorType, errorMessage, trace = '' }: FunctionError) {
+    super(`${functionName}: ${errorType}: ${errorMessage}`);
+    this.errorType = errorType;
+    this.trace = trace;
   }
 }
 
-/** How the process ended, in the words Lambda uses. */
-interface Ending {
-  readonly error: FunctionError;
-}
+const CHILD = fileURLToPath(new URL(`./child${extname(import.meta.url)}`, import.meta.url));
+const INHERITED = ['PATH', 'HOME', 'TMPDIR', 'TEMP', 'TMP', 'TZ', 'LANG', 'SystemRoot', 'NODE_COMPILE_CACHE'];
 
 /** One Lambda sandbox, as a child process that runs one event at a time. */
 export class FunctionProcess {
-  readonly #settings: ProcessSettings;
-  readonly #child: ChildProcess;
-  readonly #ready: Promise<void>;
-  readonly #ended: Promise<Ending>;
-  #initError: FunctionError | undefined;
-  #waiting: ((message: ChildMessage) => void) | undefined;
-  #alive = true;
+  /** Unique among the function's processes. */
+  readonly instance: string;
+  readonly child: ChildProcess;
+  /** Resolves once the module is loaded. */
+  readonly ready: Promise<unknown>;
+  alive = true;
+  readonly #spec: FunctionSpec;
+  readonly #exit = Promise.withResolvers<Reply>();
+  #onReply: (reply: Reply) => void = () => undefined;
 
-  constructor(settings: ProcessSettings) {
-    this.#settings = settings;
-    this.#child = fork(
-      fileURLToPath(new URL(`./child${extname(import.meta.url)}`, import.meta.url)),
-      [settings.entry, settings.handler],
-      {
-        execPath: process.execPath,
-        execArgv: [`--max-old-space-size=${settings.memoryMb}`],
-        env: settings.env,
-        // Use a separate process group, so Ctrl-C reaches only the host, which stops its functions in order.
-        detached: true,
-        stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+  constructor(spec: FunctionSpec, instance: string, onLog: (line: string) => void) {
+    const { name, entry, handler = 'handler', memoryMb = 256 } = spec;
+    this.instance = instance;
+    this.#spec = spec;
+    this.child = fork(CHILD, [entry, handler], {
+      execArgv: [`--max-old-space-size=${memoryMb}`],
+      env: {
+        ...Object.fromEntries(INHERITED.map((variable) => [variable, process.env[variable]])),
+        AWS_REGION: localAws.region,
+        AWS_ACCESS_KEY_ID: 'local',
+        AWS_SECRET_ACCESS_KEY: 'local',
+        AWS_EC2_METADATA_DISABLED: 'true',
+        AWS_LAMBDA_FUNCTION_NAME: name,
+        AWS_LAMBDA_FUNCTION_MEMORY_SIZE: String(memoryMb),
+        POWERTOOLS_SERVICE_NAME: name,
+        // The SDK puts this in its user agent, so the fault gate can tell processes apart.
+        AWS_SDK_UA_APP_ID: instance,
+        NODE_NO_WARNINGS: '1',
+        ...spec.env,
       },
-    );
-    for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      if (stream) createInterface({ input: stream }).on('line', settings.onLog);
-    }
-    this.#ended = new Promise((resolve) => {
-      this.#child.once('error', (error) => resolve(this.#end('Runtime.StartError', error.message)));
-      this.#child.once('exit', (code, signal) => {
-        const how = signal ? `signal: ${signal}` : `exit status ${code}`;
-        resolve(this.#end('Runtime.ExitError', `Runtime exited with error: ${how}`));
-      });
+      // Use a separate process group, so Ctrl-C reaches only the host, which stops its functions in order.
+      detached: true,
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });
-    this.#ready = new Promise((resolve, reject) => {
-      this.#child.on('message', (message: ChildMessage) => {
-        if (message.type === 'ready') resolve();
-        else if (message.type === 'init-error') this.#initError = message.error;
-        else this.#waiting?.(message);
+    for (const input of [this.child.stdout, this.child.stderr])
+      if (input) createInterface({ input }).on('line', onLog);
+    const end = (errorType: string, errorMessage: string) => {
+      this.alive = false;
+      this.#exit.resolve({ error: { errorType, errorMessage } });
+    };
+    this.child
+      // The function's own code can use the channel too.
+      .on(
+        'message',
+        (message: { relaybox?: Reply } | null) => message?.relaybox && this.#onReply(message.relaybox),
+      )
+      .once('error', (error) => end('Runtime.StartError', error.message))
+      .once('exit', (code, signal) => {
+        const how = signal ? `signal: ${signal}` : `exit status ${code}`;
+        end('Runtime.ExitError', `Runtime exited with error: ${how}`);
       });
-      void this.#ended.then(({ error }) => reject(new InvocationFailed(settings.name, error)));
+    this.ready = this.#nextReply().then(async (reply) => {
+      if ('error' in reply) await this.stop(0);
+      return this.#resultOf(reply);
     });
     // A process that is never invoked must not crash the host with an unhandled rejection.
-    this.#ready.catch(() => undefined);
-  }
-
-  get instance(): string {
-    return this.#settings.instance;
-  }
-
-  get pid(): number | undefined {
-    return this.#child.pid;
-  }
-
-  get alive(): boolean {
-    return this.#alive;
-  }
-
-  /** Resolves once the module is loaded. */
-  async ready(): Promise<void> {
-    await this.#ready;
+    this.ready.catch(() => undefined);
   }
 
   /** Runs one event, and kills the process if it times out. */
-  async invoke(event: unknown, timeoutMs: number): Promise<unknown> {
-    await this.#ready;
-    const requestId = randomUUID();
-    const answer = new Promise<ChildMessage>((resolve) => {
-      this.#waiting = (message) => {
-        if ('requestId' in message && message.requestId === requestId) resolve(message);
-      };
-    });
-    const invocation: Invocation = { type: 'invoke', requestId, event, timeoutMs };
+  async invoke(event: unknown): Promise<unknown> {
+    await this.ready;
+    const { timeoutMs } = this.#spec;
     // If the process has just died, the caller learns that from its exit.
-    this.#child.send(invocation, () => undefined);
-    let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<'late'>((resolve) => {
-      timer = setTimeout(() => resolve('late'), timeoutMs);
-    });
-    const first = await Promise.race([answer, this.#ended, late]);
+    this.child.send({ event, timeoutMs } satisfies Invocation, () => undefined);
+    const late = Promise.withResolvers<void>();
+    const timer = setTimeout(late.resolve, timeoutMs);
+    const reply = await Promise.race([this.#nextReply(), late.promise]);
     clearTimeout(timer);
-    this.#waiting = undefined;
-    if (first === 'late') {
-      this.kill('SIGKILL');
-      await this.#ended;
-      throw this.#failure({
-        errorType: 'Sandbox.Timedout',
-        errorMessage: `Task timed out after ${(timeoutMs / 1000).toFixed(2)} seconds`,
-        trace: '',
-      });
-    }
-    if ('type' in first && first.type === 'result') return first.result;
-    if ('error' in first) throw this.#failure(first.error);
-    throw new Error(`unexpected answer of ${this.#settings.name}`);
-  }
-
-  kill(signal: NodeJS.Signals): void {
-    this.#child.kill(signal);
+    if (reply) return this.#resultOf(reply);
+    this.child.kill('SIGKILL');
+    await this.#exit.promise;
+    const errorMessage = `Task timed out after ${(timeoutMs / 1000).toFixed(2)} seconds`;
+    throw new InvocationFailed(this.#spec.name, { errorType: 'Sandbox.Timedout', errorMessage });
   }
 
   /** Sends SIGTERM, then SIGKILL after `graceMs`. Resolves once the process has exited. */
   async stop(graceMs = 2000): Promise<void> {
-    if (!this.#alive) return;
-    this.kill('SIGTERM');
-    const timer = setTimeout(() => this.kill('SIGKILL'), graceMs);
-    await this.#ended;
+    if (!this.alive) return;
+    this.child.kill('SIGTERM');
+    const timer = setTimeout(() => this.child.kill('SIGKILL'), graceMs);
+    await this.#exit.promise;
     clearTimeout(timer);
   }
 
-  #end(errorType: string, errorMessage: string): Ending {
-    this.#alive = false;
-    return { error: this.#initError ?? { errorType, errorMessage, trace: '' } };
+  #nextReply(): Promise<Reply> {
+    const { promise, resolve } = Promise.withResolvers<Reply>();
+    this.#onReply = resolve;
+    return Promise.race([promise, this.#exit.promise]);
   }
 
-  #failure(error: FunctionError): InvocationFailed {
-    return new InvocationFailed(this.#settings.name, error);
+  #resultOf(reply: Reply): unknown {
+    if ('error' in reply) throw new InvocationFailed(this.#spec.name, reply.error);
+    return reply.result;
   }
 }

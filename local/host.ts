@@ -1,23 +1,4 @@
-import { FunctionProcess, type InvocationFailed } from './function-process.ts';
-import { localAws } from './sqs.ts';
-
-/** A function as deployed: its code, settings and size. */
-export interface FunctionSpec {
-  readonly name: string;
-  /** Path of the module that exports `handler`. */
-  readonly entry: string;
-  /** The function inherits only a few basic variables from the host. */
-  readonly env: Readonly<Record<string, string>>;
-  readonly timeoutMs: number;
-  /** @default 256 */
-  readonly memoryMb?: number;
-  /** Events that may run at the same time, each in a process of its own. @default 1 */
-  readonly concurrency?: number;
-  /** The exported function's name. @default 'handler' */
-  readonly handler?: string;
-  /** Starts no process until the first event. */
-  readonly cold?: boolean;
-}
+import { FunctionProcess, type FunctionSpec, type InvocationFailed } from './function-process.ts';
 
 /** A finished invocation. */
 export interface InvocationReport {
@@ -59,7 +40,7 @@ export class FunctionHost {
   pids(name: string): readonly number[] {
     return this.#get(name)
       .living()
-      .flatMap(({ pid }) => (pid === undefined ? [] : [pid]));
+      .flatMap(({ child }) => child.pid ?? []);
   }
 
   /**
@@ -69,8 +50,8 @@ export class FunctionHost {
   kill(name: string, which: number | string): boolean {
     const found = this.#get(name)
       .living()
-      .find(({ pid, instance }) => which === pid || which === instance);
-    found?.kill('SIGKILL');
+      .find(({ child, instance }) => which === child.pid || which === instance);
+    found?.child.kill('SIGKILL');
     return found !== undefined;
   }
 
@@ -107,7 +88,7 @@ class HostedFunction {
   async warm(): Promise<void> {
     const all = Array.from({ length: this.#spec.concurrency ?? 1 }, () => this.#start());
     this.#idle.push(...all);
-    await Promise.all(all.map((one) => one.ready()));
+    await Promise.all(all.map((one) => one.ready));
   }
 
   async invoke(event: unknown): Promise<unknown> {
@@ -121,7 +102,7 @@ class HostedFunction {
         ...outcome,
       });
     try {
-      const result = await sandbox.invoke(event, this.#spec.timeoutMs);
+      const result = await sandbox.invoke(event);
       report({ result });
       return result;
     } catch (error) {
@@ -143,19 +124,9 @@ class HostedFunction {
   }
 
   #start(): FunctionProcess {
-    const { name, entry, env, handler = 'handler' } = this.#spec;
-    const memoryMb = this.#spec.memoryMb ?? 256;
-    this.#started += 1;
-    const instance = `${name.slice(0, 12)}.${this.#started}`;
-    return new FunctionProcess({
-      name,
-      instance,
-      entry,
-      handler,
-      memoryMb,
-      env: { ...processEnvironment(name, instance, memoryMb), ...env },
-      onLog: (line) => this.#options.onLog?.(name, line),
-    });
+    const { name } = this.#spec;
+    const instance = `${name.slice(0, 12)}.${++this.#started}`;
+    return new FunctionProcess(this.#spec, instance, (line) => this.#options.onLog?.(name, line));
   }
 
   async #take(): Promise<FunctionProcess> {
@@ -180,27 +151,4 @@ class HostedFunction {
     }
     this.#queue.shift()?.();
   }
-}
-
-/** Functions get fake credentials, and none of the host's settings. */
-function processEnvironment(name: string, instance: string, memoryMb: number): Record<string, string> {
-  const kept = ['PATH', 'HOME', 'TMPDIR', 'TEMP', 'TMP', 'TZ', 'LANG', 'SystemRoot', 'NODE_COMPILE_CACHE'];
-  const env: Record<string, string> = {};
-  for (const key of kept) {
-    const value = process.env[key];
-    if (value !== undefined) env[key] = value;
-  }
-  return {
-    ...env,
-    AWS_REGION: localAws.region,
-    AWS_ACCESS_KEY_ID: 'local',
-    AWS_SECRET_ACCESS_KEY: 'local',
-    AWS_EC2_METADATA_DISABLED: 'true',
-    AWS_LAMBDA_FUNCTION_NAME: name,
-    AWS_LAMBDA_FUNCTION_MEMORY_SIZE: String(memoryMb),
-    POWERTOOLS_SERVICE_NAME: name,
-    // The SDK puts this in its user agent, so the fault gate can tell processes apart.
-    AWS_SDK_UA_APP_ID: instance,
-    NODE_NO_WARNINGS: '1',
-  };
 }

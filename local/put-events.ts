@@ -1,4 +1,5 @@
 /** AWS's validation of PutEvents, with the limits of the classic bus. */
+import { parseObject } from '../shared/message/envelope/json.ts';
 
 /** An entry as the SDK sends it. */
 export interface PutEventsEntry {
@@ -11,79 +12,46 @@ export interface PutEventsEntry {
   readonly TraceHeader?: string;
 }
 
-/** An error of the whole call, or of one entry. */
-export interface Refusal {
-  readonly code: string;
-  readonly message: string;
+/** The result for an entry that AWS refuses. */
+interface Refusal {
+  readonly ErrorCode: string;
+  readonly ErrorMessage: string;
 }
 
-export const putEventsLimits = {
-  entries: 10,
-  /** All entries of a call together must be smaller. Decimal, the stricter reading of "1 MB". */
-  callBytes: 1_000_000,
-  detailTypeCharacters: 128,
-  sourceCharacters: 256,
-  traceHeaderCharacters: 500,
-  jsonDepth: 1000,
-} as const;
+/** All entries of a call together must be smaller. Decimal, the stricter reading of "1 MB". */
+const CALL_BYTES = 1_000_000;
+const JSON_DEPTH = 1000;
 
-/** Returns the error if AWS would refuse the whole call. */
-export function refuseCall(entries: unknown): Refusal | undefined {
-  if (!Array.isArray(entries) || entries.length < 1) {
-    return constraint('entries', 'Member must have length greater than or equal to 1');
-  }
-  if (entries.length > putEventsLimits.entries) {
-    return constraint('entries', `Member must have length less than or equal to ${putEventsLimits.entries}`);
-  }
-  const list = entries as readonly PutEventsEntry[];
-  for (const [index, entry] of list.entries()) {
-    if ((entry.TraceHeader?.length ?? 0) > putEventsLimits.traceHeaderCharacters) {
-      return constraint(
-        `entries.${index + 1}.member.traceHeader`,
-        `Member must have length less than or equal to ${putEventsLimits.traceHeaderCharacters}`,
-      );
-    }
+/** Returns AWS's reason if it would refuse the whole call with a `ValidationException`. */
+export function refuseCall(entries: readonly PutEventsEntry[]): string | undefined {
+  if (entries.length < 1) return constraint('entries', 'have length greater than or equal to 1');
+  if (entries.length > 10) return constraint('entries', 'have length less than or equal to 10');
+  for (const [index, { TraceHeader = '', EventBusName = 'default' }] of entries.entries()) {
+    const path = `entries.${index + 1}.member`;
+    if (TraceHeader.length > 500)
+      return constraint(`${path}.traceHeader`, 'have length less than or equal to 500');
     // An illegal name makes the call malformed, unlike a legal name of a missing bus.
-    if (entry.EventBusName !== undefined && !/^(arn:[\w:/.-]+|[\w./-]+)$/.test(entry.EventBusName)) {
-      return constraint(`entries.${index + 1}.member.eventBusName`, 'Member must satisfy the pattern');
-    }
+    if (!/^(arn:[\w:/.-]+|[\w./-]+)$/.test(EventBusName))
+      return constraint(`${path}.eventBusName`, 'satisfy the pattern');
   }
-  if (list.every((entry) => !entry.Source && !entry.DetailType && !entry.Detail)) {
-    return {
-      code: 'ValidationException',
-      message: 'Parameter(s) Source, DetailType and Detail must be specified.',
-    };
-  }
-  const bytes = list.reduce((sum, entry) => sum + entryBytes(entry), 0);
-  if (bytes >= putEventsLimits.callBytes) {
-    return {
-      code: 'ValidationException',
-      message: 'Total size of the entries in the request is over the limit.',
-    };
-  }
-  return undefined;
+  if (entries.every((entry) => !entry.Source && !entry.DetailType && !entry.Detail))
+    return 'Parameter(s) Source, DetailType and Detail must be specified.';
+  const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
+  return bytes < CALL_BYTES ? undefined : 'Total size of the entries in the request is over the limit.';
 }
 
 /** Returns the error if AWS would refuse this entry. */
 export function refuseEntry(entry: PutEventsEntry): Refusal | undefined {
-  for (const field of ['Source', 'DetailType', 'Detail'] as const) {
-    if (!entry[field]) return invalid(field, `${field} is a required argument.`);
-  }
+  const missing = (['Source', 'DetailType', 'Detail'] as const).find((field) => !entry[field]);
+  if (missing) return invalid(missing, 'is a required argument');
   const { Source = '', DetailType = '', Detail = '' } = entry;
-  if (Source.startsWith('aws.')) {
-    return { code: 'NotAuthorizedForSourceException', message: 'Not authorized for the source.' };
-  }
-  if (Source.length > putEventsLimits.sourceCharacters) {
-    return invalid('Source', `Source must be at most ${putEventsLimits.sourceCharacters} characters.`);
-  }
-  if (DetailType.length > putEventsLimits.detailTypeCharacters) {
-    return invalid(
-      'DetailType',
-      `DetailType must be at most ${putEventsLimits.detailTypeCharacters} characters.`,
-    );
-  }
-  if (!isJsonObject(Detail)) return { code: 'MalformedDetail', message: 'Detail is malformed.' };
-  return undefined;
+  if (Source.startsWith('aws.'))
+    return { ErrorCode: 'NotAuthorizedForSourceException', ErrorMessage: 'Not authorized for the source.' };
+  if (Source.length > 256) return invalid('Source', 'must be at most 256 characters');
+  if (DetailType.length > 128) return invalid('DetailType', 'must be at most 128 characters');
+  const detail = parseObject(Detail);
+  if (detail && depthIsLegal(detail)) return undefined;
+  return { ErrorCode: 'MalformedDetail', ErrorMessage: 'Detail is malformed.' };
 }
 
 /** An entry's size as AWS counts it. */
@@ -93,20 +61,11 @@ export function entryBytes(entry: PutEventsEntry): number {
   return texts.reduce((sum, text) => sum + Buffer.byteLength(text ?? ''), time);
 }
 
-function isJsonObject(text: string): boolean {
-  try {
-    const value: unknown = JSON.parse(text);
-    return value !== null && typeof value === 'object' && !Array.isArray(value) && depthIsLegal(value);
-  } catch {
-    return false;
-  }
-}
-
 /** Iterates by level, because deep JSON would overflow a recursive walk. */
 function depthIsLegal(value: object): boolean {
   let level: object[] = [value];
   for (let depth = 1; level.length > 0; depth += 1) {
-    if (depth > putEventsLimits.jsonDepth) return false;
+    if (depth > JSON_DEPTH) return false;
     level = level
       .flatMap((item) => Object.values(item))
       .filter((item) => item !== null && typeof item === 'object');
@@ -114,13 +73,11 @@ function depthIsLegal(value: object): boolean {
   return true;
 }
 
-function constraint(path: string, rule: string): Refusal {
-  return {
-    code: 'ValidationException',
-    message: `1 validation error detected: Value at '${path}' failed to satisfy constraint: ${rule}`,
-  };
+function constraint(path: string, rule: string): string {
+  return `1 validation error detected: Value at '${path}' failed to satisfy constraint: Member must ${rule}`;
 }
 
-function invalid(field: string, reason: string): Refusal {
-  return { code: 'InvalidArgument', message: `Parameter ${field} is not valid. Reason: ${reason}` };
+function invalid(field: string, rule: string): Refusal {
+  const ErrorMessage = `Parameter ${field} is not valid. Reason: ${field} ${rule}.`;
+  return { ErrorCode: 'InvalidArgument', ErrorMessage };
 }

@@ -1,17 +1,15 @@
-import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { UsageError } from '../shared/core/errors.ts';
 import { connect, type SqlServerClient } from '../shared/engines/sqlserver/connections.ts';
-import type { Cleanup } from './cleanup.ts';
 
-export const serverVariable = 'RELAYBOX_SQLSERVER_URL';
+const serverVariable = 'RELAYBOX_SQLSERVER_URL';
 
 /** @throws {UsageError} if the variable is not set */
 export function sqlServerUrl(): string {
   const server = process.env[serverVariable];
   if (server) return server;
   throw new UsageError(
-    `${serverVariable} is not set. SQL Server cannot be embedded, so set it to a server where you can create databases, such as sqlserver://sa:password@127.0.0.1:1433/master?encrypt=false ("docker compose --profile sqlserver up -d --wait sqlserver" starts one)`,
+    `${serverVariable} is not set, and SQL Server cannot be embedded. Set the variable to a server where you can create databases, such as sqlserver://sa:password@127.0.0.1:1433/master?encrypt=false. To start a server, run: docker compose --profile sqlserver up -d --wait sqlserver`,
   );
 }
 
@@ -25,7 +23,7 @@ export interface CreatedDatabase {
 export async function createSqlServerDatabase(
   server: string,
   name: string,
-  snapshot: 'ON' | 'OFF',
+  snapshot: 'ON' | 'OFF' = 'ON',
 ): Promise<CreatedDatabase> {
   const settable = await asAdmin(server, async (admin) => {
     await admin.batch(`CREATE DATABASE [${name}]`);
@@ -33,10 +31,8 @@ export async function createSqlServerDatabase(
     if (has) await admin.batch(`ALTER DATABASE [${name}] SET READ_COMMITTED_SNAPSHOT ${snapshot}`);
     return has;
   });
-  const url = new URL(server);
-  url.pathname = `/${name}`;
   return {
-    url: url.href,
+    url: Object.assign(new URL(server), { pathname: name }).href,
     drop: () =>
       asAdmin(server, async (admin) => {
         if (settable) await admin.batch(`ALTER DATABASE [${name}] SET SINGLE_USER WITH ROLLBACK IMMEDIATE`);
@@ -64,20 +60,6 @@ async function dropped(admin: SqlServerClient, name: string): Promise<void> {
   }
 }
 
-/** Creates a temporary database and returns its URL. */
-export async function openSqlServer(cleanup: Cleanup): Promise<string> {
-  const name = `local_${randomUUID().slice(0, 8)}`;
-  const created = await createSqlServerDatabase(sqlServerUrl(), name, 'ON').catch((error: unknown) => {
-    if (error instanceof UsageError) throw error;
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new Error(`Could not create a database on the server that ${serverVariable} points to: ${reason}`, {
-      cause: error,
-    });
-  });
-  cleanup.defer(() => created.drop());
-  return created.url;
-}
-
 /** Runs work on a fresh connection, outside any transaction, as `CREATE DATABASE` requires. */
 export async function asAdmin<Result>(
   url: string,
@@ -86,11 +68,7 @@ export async function asAdmin<Result>(
   const database = connect({ url }, { max: 1 });
   try {
     const client = await database.connect();
-    try {
-      return await work(client);
-    } finally {
-      await client.release();
-    }
+    return await work(client).finally(() => client.release());
   } finally {
     await database.end();
   }

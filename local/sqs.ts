@@ -45,6 +45,9 @@ export const localAws = { region: 'us-east-1', account: '000000000000' } as cons
 export const localArn = (service: string, resource: string) =>
   `arn:aws:${service}:${localAws.region}:${localAws.account}:${resource}`;
 
+export const redrivePolicy = (deadLetterQueue: string, maxReceiveCount: number) =>
+  JSON.stringify({ deadLetterTargetArn: localArn('sqs', deadLetterQueue), maxReceiveCount });
+
 /** Settings for an SDK client of a local endpoint. */
 export const localClient = (endpoint: string) => ({
   endpoint,
@@ -56,9 +59,9 @@ export const localClient = (endpoint: string) => ({
  * Starts SQS and SNS on loopback. The emulator's own starter would listen on every interface, and its queue URLs name
  * a host that does not resolve.
  */
-export async function startSqs(port = 0): Promise<LocalSqs> {
+export async function startSqs(): Promise<LocalSqs> {
   const app = buildApp({ logger: false, defaultRegion: localAws.region });
-  const endpoint = await app.listen({ host: '127.0.0.1', port });
+  const endpoint = await app.listen({ host: '127.0.0.1', port: 0 });
 
   async function call(action: string, body: unknown): Promise<void> {
     const response = await app.inject({
@@ -73,7 +76,7 @@ export async function startSqs(port = 0): Promise<LocalSqs> {
   async function inspect(queue: LocalQueue): Promise<Inspection> {
     const response = await app.inject({ method: 'GET', url: `/_fauxqs/queues/${queue.name}` });
     if (response.statusCode !== 200) throw new Error(`there is no queue ${queue.name}`);
-    return response.json<Inspection>();
+    return response.json<{ messages: Inspection }>().messages;
   }
 
   const queue = (name: string) => ({
@@ -98,43 +101,29 @@ export async function startSqs(port = 0): Promise<LocalSqs> {
         MessageDeduplicationId,
       });
     },
-    async createQueue(name, options = {}) {
-      const full = options.fifo && !name.endsWith('.fifo') ? `${name}.fifo` : name;
-      const attributes: Record<string, string> = {
-        VisibilityTimeout: String(options.visibilitySeconds ?? 30),
+    async createQueue(name, { fifo, visibilitySeconds = 30, deadLetter } = {}) {
+      const QueueName = fifo && !name.endsWith('.fifo') ? `${name}.fifo` : name;
+      const Attributes = {
+        VisibilityTimeout: String(visibilitySeconds),
+        FifoQueue: fifo ? 'true' : undefined,
+        RedrivePolicy: deadLetter && redrivePolicy(deadLetter.queue.name, deadLetter.maxReceiveCount),
       };
-      if (options.fifo) attributes['FifoQueue'] = 'true';
-      if (options.deadLetter) {
-        const { queue, maxReceiveCount } = options.deadLetter;
-        attributes['RedrivePolicy'] = JSON.stringify({ deadLetterTargetArn: queue.arn, maxReceiveCount });
-      }
-      await call('CreateQueue', { QueueName: full, Attributes: attributes });
-      return queue(full);
+      await call('CreateQueue', { QueueName, Attributes });
+      return queue(QueueName);
     },
     async depth(queue) {
-      const { messages } = await inspect(queue);
-      return {
-        ready: messages.ready.length,
-        delayed: messages.delayed.length,
-        inFlight: messages.inflight.length,
-      };
+      const { ready, delayed, inflight } = await inspect(queue);
+      return { ready: ready.length, delayed: delayed.length, inFlight: inflight.length };
     },
     async bodies(queue) {
-      const { messages } = await inspect(queue);
-      const held = messages.inflight.map((entry) => entry.message);
-      return [...messages.ready, ...messages.delayed, ...held].map((message) => message.body);
+      const { ready, delayed, inflight } = await inspect(queue);
+      return [...ready, ...delayed, ...inflight.map(({ message }) => message)].map(({ body }) => body);
     },
-    async stop() {
-      await app.close();
-    },
+    stop: () => app.close(),
   };
 }
 
-/** The response of the emulator's inspection endpoint. */
-interface Inspection {
-  readonly messages: {
-    readonly ready: readonly { readonly body: string }[];
-    readonly delayed: readonly { readonly body: string }[];
-    readonly inflight: readonly { readonly message: { readonly body: string } }[];
-  };
+/** A queue's messages, as the emulator's inspection endpoint lists them. */
+interface Inspection extends Record<'ready' | 'delayed', { body: string }[]> {
+  readonly inflight: { message: { body: string } }[];
 }

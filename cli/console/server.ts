@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { UsageError } from '../../shared/core/errors.ts';
@@ -120,15 +121,10 @@ function notAllowed(allow: string): Reply {
 }
 
 async function listen(server: Server, port: number): Promise<number> {
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', (error: NodeJS.ErrnoException) => {
-      reject(
-        new UsageError(
-          `Port ${port} is not available (${error.code ?? error.message}). Choose another --port.`,
-        ),
-      );
-    });
-    server.listen(port, address, resolve);
+  await once(server.listen(port, address), 'listening').catch((error: NodeJS.ErrnoException) => {
+    throw new UsageError(
+      `Port ${port} is not available (${error.code ?? error.message}). Choose another --port.`,
+    );
   });
   return (server.address() as AddressInfo).port;
 }

@@ -1,12 +1,8 @@
 /** Shows progress on standard error: a live line on a terminal, and otherwise one line per phase. */
 export class Progress {
-  readonly #out: NodeJS.WriteStream;
+  readonly #out = process.stderr;
   #phase = '';
   #began = 0;
-
-  constructor(out: NodeJS.WriteStream = process.stderr) {
-    this.#out = out;
-  }
 
   /** Begins a phase, and ends the one before it. */
   phase(name: string): void {

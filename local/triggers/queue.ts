@@ -30,10 +30,7 @@ export class QueueTrigger {
 
   constructor(options: QueueTriggerOptions) {
     this.#options = options;
-    this.#sqs = new SQSClient({
-      ...localClient(options.endpoint),
-      maxAttempts: 1,
-    });
+    this.#sqs = new SQSClient({ ...localClient(options.endpoint), maxAttempts: 1 });
     this.#loops = Array.from({ length: options.concurrency ?? 1 }, () => this.#poll());
   }
 
@@ -70,13 +67,10 @@ export class QueueTrigger {
 
   async #deliver(records: readonly SQSRecord[]): Promise<void> {
     const { host, functionName, queue } = this.#options;
-    let failed: ReadonlySet<string>;
-    try {
-      const response = await host.invoke(functionName, { Records: records });
-      failed = failedRecords(this.#options.partialFailures === false ? null : response, records);
-    } catch {
-      failed = everyRecord(records);
-    }
+    const failed = await host.invoke(functionName, { Records: records }).then(
+      (response) => failedRecords(this.#options.partialFailures === false ? null : response, records),
+      () => everyRecord(records),
+    );
     const done: SQSRecord[] = [];
     const again: SQSRecord[] = [];
     for (const record of records) {
@@ -108,19 +102,12 @@ export class QueueTrigger {
 
 /** Reads a partial batch response as Lambda does. An unknown or malformed identifier fails the whole batch. */
 export function failedRecords(response: unknown, records: readonly SQSRecord[]): ReadonlySet<string> {
-  if (response === null || response === undefined) return new Set();
-  if (typeof response !== 'object') return everyRecord(records);
-  const list = (response as { batchItemFailures?: unknown }).batchItemFailures;
-  if (list === null || list === undefined) return new Set();
-  if (!Array.isArray(list)) return everyRecord(records);
-  const known = everyRecord(records);
-  const failed = new Set<string>();
-  for (const item of list as readonly unknown[]) {
-    const id = (item as { itemIdentifier?: unknown } | null)?.itemIdentifier;
-    if (typeof id !== 'string' || !known.has(id)) return known;
-    failed.add(id);
-  }
-  return failed;
+  const all = everyRecord(records);
+  if (response != null && typeof response !== 'object') return all;
+  const list: unknown = Object(response).batchItemFailures ?? [];
+  if (!Array.isArray(list)) return all;
+  const ids = list.map((item) => item?.itemIdentifier);
+  return ids.every((id) => all.has(id)) ? new Set(ids) : all;
 }
 
 function everyRecord(records: readonly SQSRecord[]): ReadonlySet<string> {

@@ -1,7 +1,6 @@
 import type sql from 'mssql';
 import { ConfigurationError } from '../../core/errors.ts';
 import {
-  type ConnectionHost,
   type ConnectionSettings,
   type ConnectOptions,
   isLoopback,
@@ -11,8 +10,6 @@ import {
 } from '../common/connection-settings.ts';
 import type { Login } from '../common/credentials.ts';
 import { trustedCertificates } from '../common/tls.ts';
-
-export type { ConnectionHost as SqlServerHost, ConnectionSettings as SqlServerSettings };
 
 const form: UrlForm = {
   protocols: ['sqlserver:', 'mssql:'],
