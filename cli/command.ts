@@ -33,12 +33,12 @@ export class Cli extends Command {
     }
     if (deployed === 'maintain')
       this.option('--read-only', 'refuse all changes (env: RELAYBOX_READ_ONLY=true)');
-    this.option('--ca <file>', 'with --url: the root certificate (PEM) of a server outside RDS');
-    return this.option('--json', 'print one line of JSON');
+    this.option('--ca <file>', 'with --url: the root certificate (PEM) for a server that is not on RDS');
+    return this.option('--json', 'print the result as one line of JSON');
   }
 
   withEngine(): this {
-    const description = 'the dialect of the printed SQL (default: from --url, else postgres)';
+    const description = 'the dialect of the printed SQL (default: inferred from --url, otherwise postgres)';
     return this.choice('--engine <name>', description, ['postgres', 'sqlserver']);
   }
 
@@ -58,20 +58,24 @@ export class Cli extends Command {
 
   withFilters(): this {
     return this.withLane()
-      .option('--outbox', 'only the outbox; --type then filters its messages')
+      .option('--outbox', 'only the outbox (--type then filters outbox messages)')
       .option('--inbox', 'only the inbox')
       .option('--source <name>', 'only inbox messages from this source')
       .option('--key <key>', 'only messages with this partition key')
-      .option('--since <time>', 'earliest end time (creation time if unfinished): 2h or ISO 8601', time)
-      .option('--until <time>', 'latest end time, in the same format', time)
+      .option(
+        '--since <time>',
+        'only messages that ended since this time (ISO 8601, or a duration like 2h); for unfinished messages, the creation time is used',
+        time,
+      )
+      .option('--until <time>', 'like --since, but sets the end of the time range', time)
       .option('--error <text>', 'only messages whose last error contains this text')
       .option('--blocking', 'only messages that block their key')
-      .option('--unhandled', 'only types that have never had a handler');
+      .option('--unhandled', 'only message types that have never had a handler');
   }
 
   withPages(): this {
     return this.choice('--order <order>', 'sort by time, or by lane and id', ['newest', 'oldest', 'id'])
-      .option('--limit <n>', 'the maximum number of rows per box', whole(1, 1000), 50)
+      .option('--limit <n>', 'the maximum number of rows per table (outbox or inbox)', whole(1, 1000), 50)
       .option('--after <cursor>', 'continue from the previous page');
   }
 

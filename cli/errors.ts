@@ -67,6 +67,6 @@ export function withCode(cause: unknown): unknown {
     return new DatabaseUnavailable(`The database refused the connection: ${message}`, { cause });
   const problem = is(NO_OBJECT)
     ? `A table or column is missing (${message}). Run "relaybox migrate", and check --schema and the table names.`
-    : `The login is missing a permission (${message}). "relaybox migrate --check" lists the missing grants.`;
+    : `The login is missing a permission (${message}). Run "relaybox migrate --check" to list the missing grants.`;
   return is(NO_OBJECT) || is(NO_PERMISSION) ? new SchemaError(problem, { cause }) : cause;
 }

@@ -57,7 +57,9 @@ export function laneText(lane: LaneName): string {
 /** Asks before a change. Any answer but "yes" sets exit code 1. */
 export async function confirm(question: string): Promise<boolean> {
   if (!process.stdin.isTTY) {
-    throw new UsageError(`${question} Cannot prompt without a terminal: add --yes, or try --dry-run.`);
+    throw new UsageError(
+      `${question} Cannot ask for confirmation without a terminal. Add --yes to confirm, or --dry-run to preview.`,
+    );
   }
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   const answer = await terminal

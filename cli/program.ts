@@ -16,14 +16,14 @@ export function makeProgram(): Cli {
   // The package's own name resolves from both the sources and `dist`.
   const { version } = createRequire(import.meta.url)('relaybox/package.json');
   const program = new Cli('relaybox')
-    .description('Operates a transactional outbox and inbox.')
+    .description('Manages a transactional outbox and inbox.')
     .version(version)
     .exitOverride()
     .showHelpAfterError('Add --help for options and examples.')
     .addHelpText(
       'after',
       `
-Exit codes: 0 success, 1 a finding or a refusal, 2 invalid usage, 3 database or function unreachable.
+Exit codes: 0 = success, 1 = problem found or action refused, 2 = invalid usage, 3 = database or function unreachable.
 If you don't know what is wrong, start here:
   relaybox doctor --function orders-maintain
 See docs/operations.md for help with each finding and alarm.`,

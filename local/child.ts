@@ -27,7 +27,8 @@ await reply(async () => {
   const module = await import(pathToFileURL(entry).href);
   // Node cannot always detect the named exports of a CommonJS bundle.
   const handler = module[exported] ?? module.default?.[exported];
-  if (typeof handler !== 'function') throw new TypeError(`${entry} exports no function named ${exported}`);
+  if (typeof handler !== 'function')
+    throw new TypeError(`${entry} does not export a function named ${exported}`);
   process.on('message', ({ event, timeoutMs }: Invocation) =>
     reply(() => handler(event, contextOf(timeoutMs))),
   );

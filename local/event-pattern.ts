@@ -35,7 +35,7 @@ function accepts(expected: unknown, value: unknown): boolean {
   if (operator === 'anything-but') return !operands.some((one) => accepts(one, value));
   if (operator === 'numeric') return typeof value === 'number' && inRange(value, operands);
   const test = stringTests[operator];
-  if (test === undefined) throw new Error(`An event pattern has the unknown operator ${operator}`);
+  if (test === undefined) throw new Error(`An event pattern uses an unknown operator: ${operator}`);
   if (typeof value !== 'string') return false;
   return operands.some((one) =>
     isObject(one)

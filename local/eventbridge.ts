@@ -83,7 +83,7 @@ export async function startEventBridge(options: EventBridgeOptions): Promise<Loc
       return refuse(
         response,
         'UnknownOperationException',
-        'relaybox local emulates only SQS, SNS and EventBridge.',
+        '"relaybox local" emulates only SQS, SNS and EventBridge.',
       );
     const bus = busName(Name);
     if (!exists(bus))

@@ -64,7 +64,7 @@ export class FunctionHost {
     const hosted = this.#functions.get(name);
     if (!hosted)
       throw new Error(
-        `There is no function ${name}. Choose one of: ${[...this.#functions.keys()].join(', ')}`,
+        `There is no function named ${name}. Choose one of: ${[...this.#functions.keys()].join(', ')}`,
       );
     return hosted;
   }

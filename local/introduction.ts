@@ -40,11 +40,11 @@ Relaybox is running on this machine.
 
 ${table.join('\n')}
 
-${example ? 'Place an order:' : 'Invoke a function: type its name and an event here, or run'}
+${example ? 'Place an order:' : 'To invoke a function, type its name and an event here, or run:'}
 
   curl -s ${http.url}${example ? `/orders -d '{"customer":"ada","item":"lamp","amountCents":1200}'` : "/invoke/<function> -d '{}'"}
 
-See what happened, in a second terminal. Commands such as failed, show and requeue take the same --url:
+To see what happened, run this in a second terminal (failed, show, requeue and other commands take the same --url):
 
   ${example ? 'npm run relaybox --' : 'npx relaybox'} console --url ${database}
 

@@ -70,7 +70,7 @@ async function start(cleanup: Cleanup, options: LocalOptions, say: (line: string
   httpPort = Number(new URL(system.http.url).port);
   const reload = async () => {
     system = await load();
-    say('Reloaded. The database and the queues kept their contents.');
+    say('Reloaded. The contents of the database and the queues were preserved.');
   };
   if (app !== undefined && options.watch) await watchApp(cleanup, { app, synth: options.synth, reload, say });
   if (process.stdin.isTTY) invokeFromTerminal((name, event) => system.host.invoke(name, event), say);
@@ -126,7 +126,9 @@ async function choosePort(asked: number | undefined): Promise<number> {
     return asked ?? DEFAULT_PORT;
   } catch {
     if (asked === undefined) return 0;
-    throw new UsageError(`Port ${asked} is already in use. Choose another: --port ${asked + 1}`);
+    throw new UsageError(
+      `Port ${asked} is already in use. Choose another port, for example with --port ${asked + 1}`,
+    );
   } finally {
     await closeNow(server);
   }

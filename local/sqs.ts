@@ -75,7 +75,7 @@ export async function startSqs(): Promise<LocalSqs> {
 
   async function inspect(queue: LocalQueue): Promise<Inspection> {
     const response = await app.inject({ method: 'GET', url: `/_fauxqs/queues/${queue.name}` });
-    if (response.statusCode !== 200) throw new Error(`there is no queue ${queue.name}`);
+    if (response.statusCode !== 200) throw new Error(`there is no queue named ${queue.name}`);
     return response.json<{ messages: Inspection }>().messages;
   }
 

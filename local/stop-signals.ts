@@ -15,7 +15,7 @@ export async function untilStopped<Result>(
   const interrupted = Promise.withResolvers<undefined>();
   let askedAt: number | undefined;
   const stop = (): void => {
-    if (askedAt === undefined) say('\nStopping (press Ctrl-C again to force) …');
+    if (askedAt === undefined) say('\nStopping (press Ctrl-C again to force quit) …');
     askedAt ??= performance.now();
     if (performance.now() - askedAt > ECHO_MS) process.exit(130);
     interrupted.resolve(undefined);

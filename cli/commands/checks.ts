@@ -7,7 +7,9 @@ import type { Target } from '../target.ts';
 export function addChecks(program: Cli): void {
   program
     .command('doctor')
-    .description('Diagnoses problems and suggests fixes. Exits with code 1 on any problem or warning.')
+    .description(
+      'Diagnoses problems and suggests fixes. Exits with code 1 if it reports a problem or a warning.',
+    )
     .examples('--function orders-maintain')
     .option('--verbose', 'also list the checks that passed')
     .onTarget(doctor);
@@ -17,7 +19,7 @@ export function addChecks(program: Cli): void {
     .description('Checks whether messages are flowing. Exits with code 1 unless the status is "ready".')
     .examples('--json --stale 10m')
     .option('--oldest <duration>', 'maximum age of a due message (default: 5m)', duration)
-    .option('--stale <duration>', "maximum age of the relay's last cycle (default: 2m)", duration)
+    .option('--stale <duration>', "maximum time since the relay's last cycle (default: 2m)", duration)
     .onTarget(health);
 }
 
@@ -34,7 +36,7 @@ async function doctor(target: Target, options: TargetOptions & { verbose?: boole
   lines.push(
     wrong
       ? 'For more on each finding, see docs/operations.md'
-      : `${passed} of ${answer.findings.length} checks ran and found nothing wrong.`,
+      : `${passed} of ${answer.findings.length} checks passed, and none found a problem.`,
   );
   return { answer, text: lines.join('\n'), finding: wrong };
 }

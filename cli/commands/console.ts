@@ -21,12 +21,15 @@ const X_RAY = 'https://console.aws.amazon.com/xray/home#/traces/{xrayId}';
 export function addConsole(program: Cli): void {
   program
     .command('console')
-    .description('Opens the web console. Its link works once, on this machine only.')
+    .description('Opens the web console. The link works only once, and only on this machine.')
     .examples('--function orders-maintain', '--read-only --port 4000 --no-open')
-    .option('--port <n>', 'the port on 127.0.0.1 (default: a free one)', whole(0, 65_535))
-    .option('--no-open', 'only print the link')
+    .option('--port <n>', 'the port on 127.0.0.1 (default: any free port)', whole(0, 65_535))
+    .option('--no-open', 'print the link without opening a browser')
     .option('--idle <duration>', 'exit after being idle for this long (default: 30m)', duration)
-    .option('--trace-url <url>', 'a URL template for trace links, containing {traceId} (default: AWS X-Ray)')
+    .option(
+      '--trace-url <url>',
+      'a URL template for trace links, with {traceId} as a placeholder (default: AWS X-Ray)',
+    )
     .withAuthor()
     .onTarget(run);
 }
@@ -41,7 +44,7 @@ async function run(target: Target, options: ConsoleOptions): Promise<undefined> 
   const stopped = new Promise((resolve) => process.once('SIGINT', resolve).once('SIGTERM', resolve));
   const { url, idle, end } = await startConsole(target, aboutOf(options), { port, idleSeconds });
   print({ answer: { url }, text: url }, options);
-  if (!json) remark('The link works once. Press Ctrl-C to stop the console.');
+  if (!json) remark('The link works only once. Press Ctrl-C to stop the console.');
   if (options.open && !json && process.stdout.isTTY) openBrowser(url);
   await Promise.race([stopped, idle.then(() => remark('The console shut down because it was idle.'))]);
   await end();

@@ -36,8 +36,8 @@ export function addDecisions(program: Cli): void {
       .command(name)
       .withFilters()
       .argument('[ids...]', 'row ids, as printed by "list" or "failed"')
-      .option('--all', 'select all messages in a lane that match the filters')
-      .option('--group <id>', 'select a group from "failed --group"')
+      .option('--all', 'select all matching messages in a lane')
+      .option('--group <id>', 'select one of the groups listed by "failed --group"')
       .withAuthor()
       .option('--wait <seconds>', 'how long to wait for a relay to release a bucket', whole(0, 600), 35)
       .withConfirmation()
@@ -49,14 +49,14 @@ export function addDecisions(program: Cli): void {
       });
 
   add('requeue')
-    .description('Makes Failed messages due again, and resets their retry count.')
+    .description('Makes Failed messages due again and resets their retry counts.')
     .examples(ID, '--all --destination orders --dry-run', `${ID} --payload fixed.json --reason "typo"`)
     .option('--payload <file>', 'replace the payload of a single message; the original is kept')
     .option('--reason <text>', 'the reason for the change; required with --payload')
-    .option('--allow-duplicates', "include outbox messages older than the receiver's inbox retention");
+    .option('--allow-duplicates', "include outbox messages older than the receiver's inbox retention period");
 
   add('discard')
-    .description('Discards messages permanently, and records why.')
+    .description('Discards messages permanently and records your reason.')
     .examples(`${ID} --reason "see INC-12"`, '--all --type old.type --state pending --reason "retired"')
     .requiredOption('--reason <text>', 'the reason, which is stored with each message')
     .choice('--state <state>', 'with --all: which messages to discard (default: failed)', discardable);
@@ -79,7 +79,7 @@ function requestsOf(command: Decision, ids: readonly string[], options: Decision
   const scope = options.destination ?? options.type ?? group ?? options.unhandled;
   if (all ? ids.length > 0 || !scope : ids.length === 0)
     throw new UsageError(
-      `${command} takes ids, or --all with --destination, --type or --unhandled, or --group.`,
+      `${command} needs a list of ids, --group or --all. With --all, add --destination, --type or --unhandled.`,
     );
   const wrong = ids.find((id) => !isUuid(id));
   if (wrong !== undefined)
@@ -104,7 +104,9 @@ async function agree(target: Target, command: Decision, requests: Requests) {
   // Nothing matches. Stay in a dry run, so a message that fails meanwhile is not changed without confirmation.
   if (count === 0 && !more) return { dryRun: true };
   const risk =
-    old > 0 ? ` ${plural(old, 'is', 'are')} older than the inbox retention, and may be handled twice.` : '';
+    old > 0
+      ? ` ${plural(old, 'is', 'are')} older than the inbox retention period and may be handled twice.`
+      : '';
   if (!(await confirm(`Really ${command} ${plural({ count, more }, 'message')}?${risk}`))) return undefined;
   return old > 0 ? { allowDuplicates: true } : {};
 }

@@ -15,7 +15,7 @@ const STATISTICS = { postgres: 'the role pg_read_all_stats', sqlserver: 'VIEW SE
 export function addGrants(program: Cli): void {
   program
     .command('grants')
-    .description('Prints the GRANT statements for one kind of function, without connecting.')
+    .description('Prints the GRANT statements for one kind of function, without connecting to the database.')
     .addOption(new Option('--for <function>', 'the kind of function').choices(workers).makeOptionMandatory())
     .option('--to <login>', 'the login to grant the permissions to (default: relaybox_<function>)')
     .withEngine()
@@ -31,7 +31,7 @@ async function grants(options: GrantsOptions) {
   const engine = await engineOf(options);
   const login = options.to ?? `relaybox_${options.for}`;
   const statements = engine.grantsSql(tablesOf(options), options.for, login);
-  const note = `-- To watch other users' long transactions, this login also needs ${STATISTICS[engine.name]}.`;
+  const note = `-- To detect other users' long-running transactions, this login also needs ${STATISTICS[engine.name]}.`;
   const sql = [...statements, ...(options.for === 'maintain' ? [note] : [])].join('\n');
   const answer = { for: options.for, engine: engine.name, login, statements, sql };
   process.stdout.write(`${options.json ? JSON.stringify(answer) : sql}\n`);

@@ -20,13 +20,17 @@ export function addLanes(program: Cli): void {
 
   program
     .command('pause')
-    .description('Pauses a lane. Work in progress finishes, and nothing is lost.')
+    .description('Pauses a lane. Work in progress is allowed to finish, and no messages are lost.')
     .examples('--destination orders --reason "partner is migrating" --for 2h')
     .withLane()
     .requiredOption('--reason <text>', 'the reason, which other operators will see')
     .withAuthor()
-    .option('--for <duration>', 'resume automatically after 30m, 2h, 1d, …', duration)
-    .option('--force', 'pause a type that has no inbox handler yet')
+    .option(
+      '--for <duration>',
+      'resume automatically after this duration (for example 30m, 2h or 1d)',
+      duration,
+    )
+    .option('--force', 'pause the message type even if it has no inbox handler yet')
     .onTarget(pause);
 
   program
@@ -79,7 +83,7 @@ function statusText({ lanes, more }: StatusResponse): string {
     },
   );
   if (hidden.length === 0) return more ? `${text}\nSome lanes are not shown.` : text;
-  return `${text}\nAnd ${plural({ count: hidden.length, more }, 'more type')} without a handler: relaybox list --state pending --unhandled`;
+  return `${text}\nNot shown: ${plural({ count: hidden.length, more }, 'more type')} without a handler. To list messages that have no handler, run: relaybox list --state pending --unhandled`;
 }
 
 function note({ known, pause, breaker, leasedBuckets }: LaneStatus): string {

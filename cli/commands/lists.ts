@@ -27,11 +27,16 @@ interface ListOptions extends TargetOptions, FilterOptions {
 export function addLists(program: Cli): void {
   program
     .command('list')
-    .description('Lists the messages in one state, newest first.')
+    .description('Lists the messages in a given state, newest first.')
     .examples('--state waiting --type payment.requested --since 2h')
     .withFilters()
     .withPages()
-    .choice('--state <state>', 'pending covers due, waiting, parked and leased', listStates, 'pending')
+    .choice(
+      '--state <state>',
+      'the state to list; "pending" includes due, waiting, parked and leased messages',
+      listStates,
+      'pending',
+    )
     .onTarget(list);
 
   program
@@ -40,7 +45,7 @@ export function addLists(program: Cli): void {
     .examples('--group', '--destination orders --error timeout --order newest')
     .withFilters()
     .withPages()
-    .option('--group [id]', 'group by reason; with an id, list the messages of that group')
+    .option('--group [id]', 'group the messages by reason, or pass an id to list the messages in that group')
     .onTarget((target, options: ListOptions) => (options.group === true ? groups : list)(target, options));
 }
 
@@ -87,7 +92,7 @@ function pageText(box: Box, { messages, next }: ListResponse, state = 'Failed'):
 async function groups(target: Target, options: ListOptions) {
   const answers = await askBoxes(target, options, { command: 'groups' });
   const hint = answers.some(([, { total }]) => total.count > 0)
-    ? '\n\nTo act on a group, pass --group <id> and the same filters to failed, requeue or discard.'
+    ? '\n\nTo act on a group, run "failed", "requeue" or "discard" with --group <id> and the filters that you used here.'
     : '';
   const text = answers.map((answer) => groupsText(...answer)).join('\n\n') + hint;
   return { answer: Object.fromEntries(answers), text };
@@ -103,5 +108,5 @@ function groupsText(box: Box, { groups, total }: GroupsResponse): string {
     LATEST: ({ lastAt }) => lastAt,
     REASON: ({ pattern }) => oneLine(pattern, 160),
   });
-  return `${plural(total, 'Failed message')} in the ${box}\n${text}${rest > 0 ? `\nAnd ${amount(rest)} in smaller groups.` : ''}`;
+  return `${plural(total, 'Failed message')} in the ${box}\n${text}${rest > 0 ? `\nNot shown: ${amount(rest)} more in smaller groups.` : ''}`;
 }

@@ -11,19 +11,22 @@ export function addLocal(program: Command): void {
   program
     .command('local')
     .description(
-      'Runs your CDK app on this machine: functions, triggers, database, queues, topics and buses.',
+      'Runs your CDK app locally, including its functions, triggers, database, queues, topics and buses.',
     )
-    .option('--app <folder>', 'the output of `cdk synth` (default: synthesise into cdk.out)')
-    .option('--url <url>', 'use this database instead of an embedded PostgreSQL')
-    .option('--migrations <paths...>', 'SQL files, or folders of them, that create your own tables')
+    .option('--app <folder>', 'the output folder of `cdk synth` (default: synthesise the app into cdk.out)')
+    .option('--url <url>', 'use this database instead of an embedded PostgreSQL server')
+    .option(
+      '--migrations <paths...>',
+      'the SQL files that create your own tables, or folders containing those files',
+    )
     .option(
       '--synth <command>',
       'the command that rebuilds the app when a source file changes (default: cdk synth)',
     )
-    .option('--no-watch', 'do not rebuild or reload')
-    .option('--port <port>', 'the HTTP port (default: 3000, or a free one)')
+    .option('--no-watch', 'do not rebuild or reload when files change')
+    .option('--port <port>', 'the HTTP port (default: 3000, or a free port if 3000 is in use)')
     .option('--verbose', 'also show sweeps, wakes, raw log lines and full stack traces')
-    .option('--json', 'print the addresses as one line of JSON, and the rest to standard error')
+    .option('--json', 'print the addresses as one line of JSON, and send all other output to standard error')
     .addHelpText('after', '\nExample:\n  relaybox local --migrations db/migrations')
     .action(local);
 }
@@ -56,6 +59,6 @@ function requirePeers(names: readonly string[]): void {
   const { devDependencies } = createRequire(import.meta.url)('relaybox/package.json');
   const packages = missing.map((name) => `${name}@${devDependencies[name].replace('^', '')}`);
   throw new UsageError(
-    `The emulators for relaybox local are not installed. Run: npm install --save-dev ${packages.join(' ')}`,
+    `The emulators for "relaybox local" are not installed. Run: npm install --save-dev ${packages.join(' ')}`,
   );
 }

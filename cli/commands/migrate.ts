@@ -19,21 +19,26 @@ interface Options extends TargetOptions, Pick<MigrateOptions, 'maxRows' | 'repla
 export function addMigrate(program: Cli): void {
   program
     .command('migrate')
-    .description('Creates, upgrades and repairs the tables. Safe to rerun, even after an interruption.')
-    .option('--sql', 'print a script for psql or sqlcmd, without connecting')
+    .description(
+      'Creates, upgrades and repairs the tables. It is safe to rerun this command, even after an interruption.',
+    )
+    .option('--sql', 'print a script for psql or sqlcmd, without connecting to the database')
     .withEngine()
     .option('--check', 'only list missing migrations and grants; exit with code 1 if there are any')
     .option(
       '--max-rows <n>',
-      'refuse to migrate if the estimated row count is higher (default: 50 million)',
+      'refuse to migrate if the estimated row count exceeds this number (default: 50 million)',
       whole(0),
     )
-    .option('--wait <seconds>', 'how long to wait for other sessions (default: 60)', whole(0))
+    .option('--wait <seconds>', 'how long to wait for other database sessions (default: 60)', whole(0))
     .option(
       '--replace-legacy-identity',
-      'replace the unique inbox index of LowCodeHub.InboxOutbox with one that allows several consumers. Inserts from .NET services may then fail',
+      'allow several consumers by replacing the unique inbox index that LowCodeHub.InboxOutbox created; inserts from .NET services may then fail',
     )
-    .addHelpText('after', '\nFor this command, --function names the migrate function rather than maintain.')
+    .addHelpText(
+      'after',
+      '\nFor this command, --function must name the migrate function, not the maintain function.',
+    )
     .examples(
       '--check --url "$RELAYBOX_DATABASE_URL"',
       '--check --function orders-migrate',
@@ -73,7 +78,7 @@ async function byFunction(options: Options): Promise<MigrateAnswer> {
   const answer = await withFunction(name, (invoke) => invoke(request));
   if (!isAnswer(answer)) {
     throw new FunctionFailed(
-      `${name} did not answer "migrate". Check that it is the migrate function, and that its version matches.`,
+      `${name} did not return a migration result. Check that it is the migrate function, and that it has the same version as this CLI.`,
     );
   }
   return answer;
@@ -95,7 +100,7 @@ function text({ applied, pending, missing, legacyIdentity }: MigrateAnswer, chec
   if (lines.length === 0) lines.push('The tables are up to date.');
   if (legacyIdentity) {
     lines.push(
-      'The inbox has the unique index of LowCodeHub.InboxOutbox, which allows one consumer per message. If you need several, see --replace-legacy-identity.',
+      'The inbox has the unique index that LowCodeHub.InboxOutbox created. This index allows only one consumer per message. If you need several consumers, see --replace-legacy-identity.',
     );
   }
   return lines.join('\n');

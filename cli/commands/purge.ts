@@ -10,13 +10,15 @@ type PurgeOptions = ChangeOptions & { readonly olderThan?: number };
 export function addPurge(program: Cli): void {
   program
     .command('purge')
-    .description('Removes old Processed and Discarded rows now. Rows in other states are never removed.')
+    .description(
+      'Immediately removes old Processed and Discarded rows. Rows in other states are never removed.',
+    )
     .examples('outbox --older-than 3 --dry-run')
     .addArgument(new Argument('<from>', 'the table').choices(['outbox', 'inbox', 'receipts']))
     .option('--older-than <days>', 'minimum age in days (default: the retention period)', whole(0, 36_500))
     .option(
       '--allow-duplicates',
-      'allow purging within the retention period; a redelivered message may be handled twice',
+      'allow purging within the retention period, even though a redelivered message may then be handled twice',
     )
     .withAuthor()
     .withConfirmation()
@@ -28,7 +30,7 @@ async function purge(target: Target, options: PurgeOptions, [from]: readonly str
   const request = { command: 'purge', from, olderThanDays: olderThan, allowDuplicates, dryRun } as const;
   if (!dryRun && !options.yes) {
     const { removed, olderThanDays } = await target.ask({ ...request, dryRun: true });
-    const question = `Really remove ${plural(removed, `${from} row`)} that ended at least ${plural(olderThanDays, 'day')} ago?`;
+    const question = `Really remove ${plural(removed, `${from} row`)} that finished at least ${plural(olderThanDays, 'day')} ago?`;
     if (!(await confirm(question))) return undefined;
   }
   let page = await target.ask(request);

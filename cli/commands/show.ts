@@ -15,12 +15,12 @@ interface ShowOptions extends TargetOptions {
 export function addShow(program: Cli): void {
   program
     .command('show')
-    .description('Shows one message, with its last attempts and their stack traces.')
+    .description('Shows one message, with its most recent attempts and their stack traces.')
     .examples('0194b6d0-0000-7000-8000-000000000001', '--source payments --external-id 4711 --payload')
     .argument('[id]', 'a row id, as printed by "list" or "failed"')
-    .option('--source <name>', 'with --external-id: the source of the inbox')
+    .option('--source <name>', 'with --external-id: the service that sent the message')
     .option('--external-id <id>', "the sender's message id")
-    .option('--consumer <name>', "with --source: only this consumer's copy")
+    .option('--consumer <name>', "with --source: show only this consumer's copy of the message")
     .option('--payload', 'print the payload too')
     .onTarget(show);
 }
@@ -29,8 +29,10 @@ async function show(target: Target, options: ShowOptions, [id]: readonly string[
   const { source, externalId: externalMessageId, consumer, payload } = options;
   const answer = await target.ask({ command: 'show', id, source, externalMessageId, consumer, payload });
   const finding = answer.messages.length === 0;
-  const hint = id ? `\nIf this is the sender's id: relaybox show --source <source> --external-id ${id}` : '';
-  const text = `There is no such message. Retention may have removed it.${hint}`;
+  const hint = id
+    ? `\nIf this is the sender's message id, run: relaybox show --source <source> --external-id ${id}`
+    : '';
+  const text = `There is no such message. It may have been deleted after its retention period ended.${hint}`;
   if (options.json || finding) return { answer, text, finding };
   for (const [at, message] of answer.messages.entries()) {
     print({ answer, text: `${at > 0 ? '\n' : ''}${messageText(message)}` });

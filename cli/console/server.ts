@@ -113,7 +113,7 @@ function entered(gate: Gate, { url: path = '', headers }: IncomingMessage): Repl
 const ended: Reply = {
   status: 401,
   headers: { 'content-type': 'text/plain; charset=utf-8' },
-  body: 'This link has already been used, or the console has stopped.\nEach link works once. Run "relaybox console" again to get a new one.\n',
+  body: 'This link has already been used, or the console has stopped.\nEach link works only once. Run "relaybox console" again to get a new link.\n',
 };
 
 function notAllowed(allow: string): Reply {
@@ -123,7 +123,7 @@ function notAllowed(allow: string): Reply {
 async function listen(server: Server, port: number): Promise<number> {
   await once(server.listen(port, address), 'listening').catch((error: NodeJS.ErrnoException) => {
     throw new UsageError(
-      `Port ${port} is not available (${error.code ?? error.message}). Choose another --port.`,
+      `Port ${port} is not available (${error.code ?? error.message}). Choose another port with --port.`,
     );
   });
   return (server.address() as AddressInfo).port;

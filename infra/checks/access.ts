@@ -26,26 +26,29 @@ function delivery({ from, to, gate, principal, actions, allowed }: DeliveryFacts
   if (allowed) return pass(subject, `The ${gate} allows ${principal}`);
   const grant = `${actions.join(', ')} for ${principal}`;
   const policy = gate === 'key' ? `The policy of the key that encrypts ${to}` : `The policy of ${to}`;
-  const key = gate === 'policy' ? ', and that any KMS key involved allows the same principal' : '';
+  const key = gate === 'policy' ? ', and that the same principal can use any KMS key involved' : '';
   const ofPolicy: Problem =
     allowed === false
-      ? [`${policy} does not grant access to ${from}, so nothing is delivered`, `allow ${grant}`]
-      : [`${policy} cannot be evaluated at synth`, `check that it allows ${grant}${key}. ${ACCEPT}`];
+      ? [`${policy} does not allow access from ${from}, so nothing is delivered`, `allow ${grant}`]
+      : [
+          `${policy} cannot be evaluated during synthesis`,
+          `check that the policy allows ${grant}${key}. ${ACCEPT}`,
+        ];
   const problems: Record<typeof gate, Problem> = {
     policy: ofPolicy,
     key: ofPolicy,
-    role: ['A rule needs a role to deliver to a bus', `give the target a role that allows ${actions}`],
+    role: ['A rule needs a role to deliver events to a bus', `give the target a role that allows ${actions}`],
     'managed-key': [
       `${to} is encrypted with an AWS managed key, which other services and accounts cannot use`,
-      `use a customer managed key that allows ${grant}`,
+      `use a customer managed key whose policy allows ${grant}`,
     ],
     'key-grant': [
-      `${to} has a KMS key that was not passed to its construct, so Relaybox could not grant access to it`,
-      `pass the key to the construct (keyArn on an import), or allow ${grant} yourself`,
+      `${to} uses a KMS key that was not passed to the resource's construct, so Relaybox could not grant access to the key`,
+      `pass the key to the construct (as keyArn if the resource is imported), or allow ${grant} yourself`,
     ],
     encryption: [
-      `${to} may have a KMS key that the function cannot use`,
-      'import it with keyArn, or set encryption (in queueFacts for a queue)',
+      `${to} may be encrypted with a KMS key that the function cannot use`,
+      'import the resource with keyArn, or set the encryption option (for a queue, set it in queueFacts)',
     ],
     region: [
       `${to} is in another region. AWS requires the sender and receiver to be in the same region`,
@@ -66,14 +69,14 @@ export function checkEventBusKey(facts: DeploymentFacts): Result[] {
 
 function busKey({ name, busEncryption: key }: DestinationFacts): Result {
   const subject = `destination ${name}`;
-  if (key === 'aws' || key?.allowsEvents) return pass(subject, "EventBridge can use the bus's key");
+  if (key === 'aws' || key?.allowsEvents) return pass(subject, "EventBridge can use the bus's KMS key");
   if (key?.allowsEvents === undefined) {
-    const message = 'The bus may have a KMS key that EventBridge cannot use';
-    return unknown(subject, message, 'set Destination.eventBus(bus, { keyAllowsEvents })');
+    const message = 'The bus may be encrypted with a KMS key that EventBridge cannot use';
+    return unknown(subject, message, 'call Destination.eventBus(bus, { keyAllowsEvents })');
   }
   return fail(
     subject,
-    `The bus is encrypted with ${key.keyId}, which EventBridge cannot use. Events are accepted and then dropped`,
+    `The bus is encrypted with ${key.keyId}, which EventBridge cannot use. EventBridge accepts the events and then drops them`,
     'in the key policy, allow kms:DescribeKey, kms:GenerateDataKey and kms:Decrypt for events.amazonaws.com',
   );
 }
@@ -86,15 +89,15 @@ function queueKey(queue: QueueFacts, role: Role): Result {
   if (encryption === 'kms-managed') {
     return refused(
       id,
-      'The queue is encrypted with alias/aws/sqs. EventBridge and SNS cannot use that key, so they cannot deliver',
+      'The queue is encrypted with alias/aws/sqs. EventBridge and SNS cannot use that key, so they cannot deliver to the queue',
       'use QueueEncryption.SQS_MANAGED, or a customer managed key',
     );
   }
   if (encryption === undefined || keyAllowsEvents === undefined) {
     const fix = setQueueFacts(role, encryption ? 'keyAllowsEvents' : 'encryption');
-    return unknown(id, 'The queue may have a KMS key that EventBridge cannot use', fix);
+    return unknown(id, 'The queue may be encrypted with a KMS key that EventBridge cannot use', fix);
   }
-  if (keyAllowsEvents) return pass(id, "EventBridge can use the queue's key");
+  if (keyAllowsEvents) return pass(id, "EventBridge can use the queue's KMS key");
   const fix = 'in the key policy, allow kms:GenerateDataKey and kms:Decrypt for events.amazonaws.com';
-  return refused(id, "EventBridge cannot use the queue's key, so rules cannot deliver to it", fix);
+  return refused(id, "EventBridge cannot use the queue's KMS key, so rules cannot deliver to the queue", fix);
 }

@@ -26,12 +26,12 @@ export function checkConnections(facts: DeploymentFacts): Result[] {
       const what = instances === undefined ? 'concurrency' : 'pool size';
       const fix =
         fn.role === 'producer'
-          ? 'set relaybox.grantProduce(fn, { maxConcurrency, connections })'
-          : 'set maxConcurrency on its event source, or reservedConcurrentExecutions on the function';
+          ? 'call relaybox.grantProduce(fn, { maxConcurrency, connections })'
+          : 'set maxConcurrency on the event source, or set reservedConcurrentExecutions on the function';
       uncounted.push(
         unknown(
           fn.id,
-          `Could not determine the function's ${what}, so the connection budget excludes this function`,
+          `Could not determine the function's ${what}, so this check does not count its connections`,
           fix,
         ),
       );
@@ -49,11 +49,11 @@ function budget(database: DatabaseFacts, usages: readonly Usage[], partial: bool
   const { id, maxConnections, otherConnections: others } = database;
   const used = sum(usages.map(({ total }) => total)) + others;
   const list = [...usages.map(({ text }) => text), ...(others > 0 ? [`other applications: ${others}`] : [])];
-  const found = `The functions ${partial ? 'that could be counted ' : ''}open up to ${plural(used, 'connection')} (${list.join('; ')})`;
+  const found = `The functions ${partial ? 'counted here ' : ''}${others > 0 ? 'and other applications ' : ''}may open up to ${plural(used, 'connection')} (${list.join('; ')})`;
   const needed = Math.ceil(used / USABLE_CONNECTIONS);
   if (maxConnections === undefined) {
-    const message = `Could not determine the database's connection limit. It must be at least ${needed}. ${found}`;
-    return unknown(id, message, 'set Database.from…(…, { maxConnections })');
+    const message = `Could not determine the database's connection limit, which must be at least ${needed}. ${found}`;
+    return unknown(id, message, 'call Database.from…(…, { maxConnections })');
   }
   const usable = Math.floor(maxConnections * USABLE_CONNECTIONS);
   if (used <= usable) return pass(id, found);
@@ -61,13 +61,15 @@ function budget(database: DatabaseFacts, usages: readonly Usage[], partial: bool
   return fail(
     id,
     `${found}. That is more than ${usable}, which is 80% of the database's limit of ${maxConnections}`,
-    `start with ${fn.id}: ${lever(fn)}. Or use a database that allows ${needed} connections. If many instances are mostly idle, use an RDS Proxy (Database.fromProxy)`,
+    `start with ${fn.id}: ${lever(fn)}. Alternatively, use a database that allows ${needed} connections. If many function instances are idle most of the time, use an RDS Proxy (Database.fromProxy)`,
   );
 }
 
 function lever({ role }: FunctionFacts): string {
-  if (role === 'producer') return 'lower its concurrency or pool size, and update grantProduce';
-  if (role === 'handler') return 'lower parallelism or maxConcurrency, or combine handlers with messageTypes';
+  if (role === 'producer')
+    return 'lower its concurrency or pool size, and update the grantProduce call to match';
+  if (role === 'handler')
+    return 'lower parallelism or maxConcurrency, or use messageTypes to combine handlers';
   return role === 'consumer'
     ? 'lower parallelism, batchSize, maxConcurrency or maximumPollers'
     : 'lower maxConcurrency';
@@ -104,7 +106,7 @@ export function checkReservedConcurrency(facts: DeploymentFacts): Result[] {
       return fail(
         id,
         'An event source has both provisioned pollers and maxConcurrency. Lambda does not allow this combination',
-        'pass provisionedPollerConfig to the inbox or consumer, without maxConcurrency',
+        'pass provisionedPollerConfig to the inbox or consumer, and omit maxConcurrency',
       );
     }
     if (reserved === 'none') return pass(id, 'The function has no reserved concurrency');
@@ -112,24 +114,24 @@ export function checkReservedConcurrency(facts: DeploymentFacts): Result[] {
       return unknown(
         id,
         "Could not determine the reserved concurrency or an event source's concurrency limit",
-        'set both to literal values',
+        'use literal values for both settings',
       );
     }
     const found = `The function reserves ${plural(reserved, 'instance')}`;
     if (polled === Infinity) {
       const fix = `set maxConcurrency: ${Math.max(2, reserved)} on the event source, or remove the reservation`;
-      return fail(id, `${found}, but one of its event sources has no limit`, fix);
+      return fail(id, `${found}, but one of its event sources has no concurrency limit`, fix);
     }
     const needed = polled + scheduledRuns(fn, facts);
     if (reserved >= needed) return pass(id, found);
-    const fix = `reserve at least ${needed}, lower maxConcurrency (the minimum is 2), or remove the reservation`;
+    const fix = `reserve at least ${needed} instances, lower maxConcurrency (the minimum is 2), or remove the reservation`;
     return reserved < polled
       ? fail(
           id,
-          `${found}, but its event sources ask for ${polled}. Throttled deliveries increase the receive count`,
+          `${found}, but its event sources can request up to ${polled}. Throttled deliveries increase the receive count`,
           fix,
         )
-      : warning(id, `${found}, which leaves no room for the sweep`, fix);
+      : warning(id, `${found}, which leaves no capacity for the sweep`, fix);
   });
 }
 
@@ -137,27 +139,27 @@ export function checkReservedConcurrency(facts: DeploymentFacts): Result[] {
 export function checkLimits({ stack, functions }: DeploymentFacts): Result[] {
   const found = `The stack has ${plural(stack.resources, 'resource')}`;
   const fix =
-    "combine handlers with messageTypes, use monitoring: 'essential', or define functions in another stack and pass them as function";
+    "use messageTypes to combine handlers, or set monitoring: 'essential'. Alternatively, define the functions in another stack and pass each one as the function prop";
   return [
     stack.resources <= MAX_RESOURCES
       ? pass(stack.id, found)
-      : fail(stack.id, `${found}. CloudFormation allows ${MAX_RESOURCES}`, fix),
+      : fail(stack.id, `${found}. CloudFormation allows at most ${MAX_RESOURCES}`, fix),
     ...functions.map(environmentSize),
   ];
 }
 
 function environmentSize({ id, environmentBytes }: FunctionFacts): Result {
   const bytes = sum(Object.values(environmentBytes));
-  const found = `The environment will be about ${plural(bytes, 'byte')}`;
+  const found = `The environment variables will total about ${plural(bytes, 'byte')}`;
   if (bytes < MAX_ENVIRONMENT_BYTES) return pass(id, found);
   const [name, size] = Object.entries(environmentBytes).reduce((most, each) =>
     each[1] > most[1] ? each : most,
   );
   return fail(
     id,
-    `${found}. Lambda allows ${plural(MAX_ENVIRONMENT_BYTES, 'byte')}. The largest variable is ${name} (${plural(size, 'byte')})`,
+    `${found}. Lambda allows at most ${plural(MAX_ENVIRONMENT_BYTES, 'byte')}. The largest variable is ${name} (${plural(size, 'byte')})`,
     name.startsWith('RELAYBOX_')
-      ? 'use fewer destinations or types, or split them between two Relaybox constructs'
+      ? 'use fewer destinations or message types, or split them between two Relaybox constructs'
       : 'move large values to Parameter Store or into the bundle',
   );
 }

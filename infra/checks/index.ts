@@ -70,7 +70,11 @@ function accept(findings: readonly Finding[], accepted: readonly AcceptedFinding
     .filter((each) => !findings.some((finding) => covers(each, finding)))
     .map(({ check, subject = 'every subject', reason }) => ({
       check,
-      ...warning(subject, `This acceptedFindings entry matches nothing (reason: ${reason})`, 'remove it'),
+      ...warning(
+        subject,
+        `This acceptedFindings entry does not match any finding (the entry's reason: ${reason})`,
+        'remove the entry',
+      ),
     }));
   return [...marked, ...unused];
 }

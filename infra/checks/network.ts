@@ -2,13 +2,13 @@ import type { AwsService, DeploymentFacts, EndpointFacts, VpcFacts } from './fac
 import { fail, pass, type Result, unknown, warning } from './finding.ts';
 
 const SERVICES: Readonly<Record<AwsService, { readonly name: string; readonly use: string }>> = {
-  sqs: { name: 'SQS', use: 'to wake functions and to send to queues' },
+  sqs: { name: 'SQS', use: 'to wake functions and to send messages to queues' },
   sns: { name: 'SNS', use: 'to publish to topics' },
-  events: { name: 'EventBridge', use: 'to send to event buses' },
-  secretsmanager: { name: 'Secrets Manager', use: "to read the database's password" },
+  events: { name: 'EventBridge', use: 'to publish to event buses' },
+  secretsmanager: { name: 'Secrets Manager', use: 'to read the database password' },
 };
 
-const CONFIRM = "check the network path, then set egress: 'provided'";
+const CONFIRM = "confirm that a network path exists, then set egress: 'provided'";
 
 /** Without a path to a service, a call hangs until it times out, and the error does not mention the network. */
 export function checkEgress({ network, destinations, database }: DeploymentFacts): Result[] {
@@ -32,19 +32,22 @@ function paths(place: VpcFacts, services: AwsService[]): Result[] {
   if (!place.blocksHttps) return found;
   const message =
     'The security groups do not allow outbound HTTPS, so the function cannot send wakes or read a secret';
-  return [...found, warning(place.id, message, 'allow outbound TCP 443 to the endpoints or the NAT')];
+  return [
+    ...found,
+    warning(place.id, message, 'allow outbound traffic on TCP port 443 to the endpoints or the NAT'),
+  ];
 }
 
 function toRegion({ route }: VpcFacts, name: string, region: string): Result {
   const subject = `destination ${name}`;
   if (route === 'nat') return pass(subject, `The relay reaches ${region} through a NAT`);
-  const found = `The destination is in ${region}, which this region's endpoints do not serve`;
+  const found = `The destination is in ${region}, so it cannot be reached through this region's VPC endpoints`;
   return route === undefined
     ? unknown(subject, found, CONFIRM)
     : fail(
         subject,
         found,
-        "use subnets with a NAT, or forward through a topic or bus in this region. If another path exists, set egress: 'provided'",
+        "use subnets with a NAT, or forward the messages through a topic or bus in this region. If there is another network path, set egress: 'provided'",
       );
 }
 
@@ -55,19 +58,19 @@ function throughEndpoint(id: string, { service, admits, policyAllows }: Endpoint
     return fail(
       id,
       `The security group of ${endpoint} does not allow traffic from the function`,
-      'call endpoint.connections.allowDefaultPortFrom(fn). Passing relaybox.relay.function covers all the functions that Relaybox creates',
+      'call endpoint.connections.allowDefaultPortFrom(fn). To allow traffic from all the functions that Relaybox creates, pass relaybox.relay.function as fn',
     );
   if (policyAllows === false)
     return fail(
       id,
-      `The policy of ${endpoint} denies the function access`,
-      "allow the function's role with endpoint.addToPolicy",
+      `The policy of ${endpoint} denies the function's requests`,
+      "call endpoint.addToPolicy to allow requests from the function's role",
     );
   return admits && policyAllows
     ? pass(id, `The functions use ${endpoint}`)
     : unknown(
         id,
-        `The ${admits ? 'policy' : 'security group'} of ${endpoint} may block the function`,
+        `The ${admits ? 'policy' : 'security group'} of ${endpoint} might block the function's calls`,
         CONFIRM,
       );
 }
@@ -81,11 +84,11 @@ function path({ id, route, endpoints }: VpcFacts, service: AwsService): Result {
     const hidden = route === undefined ? 'routes' : 'endpoints';
     return unknown(
       id,
-      `${name} (${use}) may be unreachable. Could not determine the VPC's ${hidden}`,
+      `${name} (needed ${use}) may be unreachable. Could not determine the VPC's ${hidden}`,
       CONFIRM,
     );
   }
-  const found = `${name} (${use}) cannot be reached`;
+  const found = `${name} (needed ${use}) cannot be reached`;
   if (endpoint)
     return fail(
       id,
@@ -95,11 +98,11 @@ function path({ id, route, endpoints }: VpcFacts, service: AwsService): Result {
   const why =
     route === 'none'
       ? 'the subnets have no outbound route'
-      : 'a function in a public subnet has no public address';
+      : 'a function in a public subnet does not get a public IP address';
   const constant = `ec2.InterfaceVpcEndpointAwsService.${name.toUpperCase().replace(' ', '_')}`;
   return fail(
     id,
-    `${found}. The VPC has no endpoint for it, and ${why}`,
-    `call vpc.addInterfaceEndpoint('${name}', { service: ${constant} }), or use subnets with a NAT. If another path exists, set egress: 'provided'`,
+    `${found}. The VPC has no endpoint for this service, and ${why}`,
+    `call vpc.addInterfaceEndpoint('${name}', { service: ${constant} }), or use subnets with a NAT. If there is another network path, set egress: 'provided'`,
   );
 }

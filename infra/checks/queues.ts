@@ -10,7 +10,7 @@ export const MIN_RECEIVES = 5;
 export function setQueueFacts(role: Role | undefined, names: string): string {
   const facts = `queueFacts: { ${names} }`;
   if (role === 'ingest') return `set inboxes: [{ …, ${facts} }]`;
-  if (role === 'consumer') return `set relaybox.addConsumer(…, { ${facts} })`;
+  if (role === 'consumer') return `call relaybox.addConsumer(…, { ${facts} })`;
   if (role === 'producer') return `use relaybox.addConsumer(…, { function, queue, ${facts} })`;
   return 'define the wake queue in this app';
 }
@@ -24,7 +24,7 @@ export function checkVisibility(facts: DeploymentFacts): Result[] {
       return unknown(
         id,
         `Could not determine the timeout or batching window of ${fn}`,
-        'set both to literal values',
+        'use literal values for both settings',
       );
     }
     const needed = VISIBILITY_FACTOR * timeout + window;
@@ -39,7 +39,7 @@ export function checkVisibility(facts: DeploymentFacts): Result[] {
     const harm =
       visibility < timeout
         ? 'Lambda will reject this event source'
-        : 'SQS may redeliver a batch that is still in progress';
+        : 'SQS may redeliver a batch that is still being processed';
     const shorter = durationCode(Math.max(1, Math.floor((visibility - window) / VISIBILITY_FACTOR)));
     return fail(
       id,
@@ -55,7 +55,7 @@ export function checkReceiveCount(facts: DeploymentFacts): Result[] {
   return arrivals(facts).map(({ queue: { id, deadLetterQueue: dead }, role }) => {
     if (dead === 'none') {
       const message = 'The queue has no dead-letter queue. A record that keeps failing will expire unnoticed';
-      return warning(id, message, `add one, with ${enough}`);
+      return warning(id, message, `add a dead-letter queue with ${enough}`);
     }
     if (dead?.maxReceiveCount === undefined) {
       const fix = setQueueFacts(role, 'deadLetterQueue: { maxReceiveCount }');
@@ -63,7 +63,7 @@ export function checkReceiveCount(facts: DeploymentFacts): Result[] {
     }
     const found = `maxReceiveCount is ${dead.maxReceiveCount}`;
     if (dead.maxReceiveCount >= MIN_RECEIVES) return pass(id, found);
-    const harm = `Throttled deliveries increase the receive count, so a burst moves healthy messages to ${dead.id}`;
+    const harm = `Throttled deliveries increase the receive count, so a burst of traffic moves healthy messages to ${dead.id}`;
     return fail(id, `${found}, less than ${MIN_RECEIVES}. ${harm}`, `set ${enough}`);
   });
 }
@@ -72,10 +72,10 @@ export function checkReceiveCount(facts: DeploymentFacts): Result[] {
 export function checkBatchFailures(facts: DeploymentFacts): Result[] {
   const fix = 'set reportBatchItemFailures: true on the SqsEventSource, or use relaybox.addConsumer';
   return arrivals(facts).map(({ function: fn, queue, reportsFailures, role }) => {
-    if (reportsFailures) return pass(fn, `Failed records return to ${queue.id}`);
+    if (reportsFailures) return pass(fn, `Records that fail are returned to ${queue.id}`);
     if (reportsFailures === undefined)
-      return unknown(fn, `The event source for ${queue.id} may ignore partial batch responses`, fix);
-    const message = `The event source for ${queue.id} ignores partial batch responses. Records that sqsConsumer or createIngest reports as failed are deleted`;
+      return unknown(fn, `The event source for ${queue.id} might be ignoring partial batch responses`, fix);
+    const message = `The event source for ${queue.id} ignores partial batch responses. When sqsConsumer or createIngest reports a record as failed, Lambda still deletes the record`;
     return (role === 'producer' ? warning : fail)(fn, message, fix);
   });
 }
@@ -95,12 +95,12 @@ function deadLetterQueue(queue: QueueFacts, role?: Role): Result {
   if (dead === 'none') return pass(id, 'The queue has no dead-letter queue');
   if (dead?.fifo === undefined || fifo === undefined) {
     const message =
-      'The queue and its dead-letter queue must both be FIFO or both be standard. Their types could not be determined';
+      'Could not determine whether the queue and its dead-letter queue are FIFO or standard. Both must be of the same type';
     return unknown(id, message, setQueueFacts(role, 'fifo, deadLetterQueue: { fifo }'));
   }
   const [kind, other] = fifo ? ['FIFO', 'standard'] : ['standard', 'FIFO'];
   if (fifo !== dead.fifo) {
-    const message = `The queue is ${kind}, but its dead-letter queue ${dead.id} is ${other}. SQS requires them to match`;
+    const message = `This is a ${kind} queue, but its dead-letter queue ${dead.id} is a ${other} queue. SQS requires both queues to be of the same type`;
     return fail(id, message, `use a ${kind} dead-letter queue`);
   }
   // FIFO queues reset a message's age when they move it. Standard queues do not.
@@ -108,8 +108,8 @@ function deadLetterQueue(queue: QueueFacts, role?: Role): Result {
   if (fifo || inDead > inQueue) return pass(id, `The queue and ${dead.id} are both ${kind}`);
   return warning(
     id,
-    `${dead.id} keeps messages for ${duration(inDead)} and the queue for ${duration(inQueue)}, both counted from the first send. A dead letter may expire before you see it`,
-    `set retentionPeriod: Duration.days(14) on the dead-letter queue${inQueue < 14 * DAY ? '' : ', and 7 days on the queue'}`,
+    `${dead.id} keeps messages for ${duration(inDead)}, and the source queue keeps them for ${duration(inQueue)}. Both periods start when a message is first sent, so a dead letter may expire before you see it`,
+    `set retentionPeriod: Duration.days(14) on the dead-letter queue${inQueue < 14 * DAY ? '' : ', and Duration.days(7) on the source queue'}`,
   );
 }
 
@@ -133,7 +133,7 @@ function retention(subject: string, queue: QueueFacts, role: Role, days: number)
   const kept = `${rows} are kept for ${days} days`;
   const longest = longestRedelivery(queue);
   if ('missing' in longest) {
-    const message = `${kept}, but Relaybox could not determine how long ${queue.id} can redeliver a message`;
+    const message = `${kept}, but Relaybox could not determine how long ${queue.id} can keep redelivering a message`;
     return unknown(subject, message, setQueueFacts(role, longest.missing));
   }
   const { archive } = queue;
@@ -144,13 +144,13 @@ function retention(subject: string, queue: QueueFacts, role: Role, days: number)
     `set maintenance: { ${prop}: Duration.days(${Math.floor(seconds / DAY) + 1}) }`;
   if (archive && days * DAY > longest.seconds) {
     const age = latest === Infinity ? 'of any age' : `up to ${duration(archive.seconds)} old`;
-    const message = `${kept}, but ${archive.id} can replay events ${age}, on top of ${longest.sum}. Replayed events would be handled twice`;
+    const message = `${kept}, but ${archive.id} can replay events ${age}, and each event can then spend ${longest.sum}. Replayed events would be handled twice`;
     const otherwise = latest === Infinity ? '' : `, or ${outlast(latest)}`;
-    return answer(subject, message, `shorten the archive's retention${otherwise}`);
+    return answer(subject, message, `shorten the archive's retention period${otherwise}`);
   }
   const caveat = role === 'producer' ? ' if this function is an sqsConsumer' : '';
-  const message = `${kept}, but a copy can arrive after ${longest.sum}. That message would be handled twice${caveat}`;
-  return answer(subject, message, `${outlast(longest.seconds)}, or shorten the queues' retention`);
+  const message = `${kept}, but a duplicate can arrive after ${longest.sum}. The message would then be handled twice${caveat}`;
+  return answer(subject, message, `${outlast(longest.seconds)}, or shorten the queues' retention periods`);
 }
 
 /** The queue counts twice because a redrive creates a new message with a fresh retention period. */
@@ -172,8 +172,8 @@ export function checkAlarms({ watchedQueues }: DeploymentFacts): Result[] {
     if (otherAccount)
       return warning(
         id,
-        'The queue is in another account, so no alarm here watches it or its dead-letter queue',
-        'create the alarms in that account, then accept this finding',
+        'The queue is in another account, so alarms in this account cannot watch the queue or its dead-letter queue',
+        "create the alarms in the queue's account, then accept this finding",
       );
     if (deadLettersWatched) return pass(id, 'The queue is covered by alarms');
     return warning(

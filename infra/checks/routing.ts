@@ -16,18 +16,18 @@ export function checkHandlers(facts: DeploymentFacts): Result[] {
   return [
     ...oneFunctionEach(types, fail, {
       conflict: 'handle this type',
-      harm: 'Each would receive only some of the messages',
-      fix: 'keep one of them, or give each its own consumer and inbox',
+      harm: 'Each function would receive only some of the messages',
+      fix: 'keep only one of these functions, or give each function its own consumer and inbox',
     }),
     ...oneFunctionEach(names, warning, {
       conflict: 'share this consumer name',
-      harm: 'If two of them receive the same message, the second skips it as a duplicate',
-      fix: 'give each its own consumer in addConsumer',
+      harm: 'If two of these functions receive the same message, the second skips it as a duplicate',
+      fix: 'give each function its own consumer name in addConsumer',
     }),
     ...oneFunctionEach(queues, fail, {
       conflict: 'read this queue',
       harm: 'Each message reaches only one of them',
-      fix: 'give each its own queue, fed by the same rule or topic',
+      fix: 'give each function its own queue, fed by the same rule or topic',
     }),
     ...queuesOnWorkers(facts),
     ...handlersWithoutInbox(facts),
@@ -56,8 +56,8 @@ function handlersWithoutInbox({ handlers, inboxes }: DeploymentFacts): Result[] 
   return [...Map.groupBy(starved, (each) => each.function)].map(([fn, types]) =>
     warning(
       fn,
-      `No inbox stores ${types.map(({ messageType }) => messageType).join(', ')} for this handler's consumer, so it will receive nothing`,
-      'add an inbox with the same consumer, or accept this finding if another program fills the inbox table',
+      `No inbox stores messages of type ${types.map(({ messageType }) => messageType).join(', ')} for this handler's consumer, so the handler will not receive those messages`,
+      'add an inbox with the same consumer, or accept this finding if another program writes to the inbox table',
     ),
   );
 }
@@ -68,8 +68,8 @@ function queuesOnWorkers(facts: DeploymentFacts): Result[] {
     .map(({ queue, function: fn }) =>
       fail(
         `${queue.id} before ${fn}`,
-        "Relays and handlers read messages from the database. This queue's messages would never be handled",
-        'remove the event source, and give the queue to an inbox or to addConsumer',
+        'Relays and handlers read messages from the database, so the messages in this queue would never be handled',
+        'remove the event source, and pass the queue to an inbox or to addConsumer',
       ),
     );
 }
@@ -80,25 +80,25 @@ export function checkOrder({ destinations }: DeploymentFacts): Result[] {
     const subject = `destination ${name}`;
     if (fifo && standardSubscribers.length === 0)
       return pass(subject, 'FIFO preserves message order within each key');
-    if (keyed === false) return pass(subject, 'Its messages have no partition keys');
+    if (keyed === false) return pass(subject, 'Messages for this destination have no partition keys');
     if (fifo === undefined)
       return unknown(
         subject,
         'Could not determine whether the destination is FIFO',
-        'set fifo on it (in queueFacts for a queue)',
+        'set fifo on the destination (for a queue, set it in queueFacts)',
       );
     const found = fifo
-      ? `This topic delivers to the standard queue ${standardSubscribers.join(', ')}`
+      ? `This topic delivers to the standard ${standardSubscribers.length > 1 ? 'queues' : 'queue'} ${standardSubscribers.join(', ')}`
       : 'This destination does not preserve order';
     return keyed
       ? warning(
           subject,
-          `${found}, but its messages have partition keys. They may arrive out of order`,
+          `${found}, so its messages may arrive out of order even though they have partition keys`,
           'use FIFO end to end, or make the handlers tolerate out-of-order messages',
         )
       : unknown(
           subject,
-          `${found}. This matters if its messages have partition keys`,
+          `${found}, which is a problem if the messages have partition keys`,
           'set keyed: true or keyed: false on the destination',
         );
   });
@@ -111,20 +111,20 @@ export function checkDestinations({ destinations }: DeploymentFacts): Result[] {
     if (!DESTINATION_NAME.test(name) || name.length > columns.destination)
       return fail(
         subject,
-        'This is not a valid destination name, so outbox.add will refuse it',
-        `use 1 to ${columns.destination} characters from A–Z a–z 0–9 . _ -`,
+        'This is not a valid destination name, so outbox.add will reject it',
+        `use a name of 1 to ${columns.destination} characters that contains only ASCII letters, digits, dots, underscores and hyphens`,
       );
     if (fifo !== fifoByName)
       return fail(
         subject,
-        `fifo is set to ${fifo}, but the resource is ${fifo ? 'standard' : 'FIFO'}`,
-        'remove fifo',
+        `fifo is set to ${fifo}, but this is a ${fifo ? 'standard' : 'FIFO'} destination`,
+        'remove the fifo option',
       );
     if (!noSubscribers) return pass(subject, 'The destination is usable');
     const [kind, listener] = transport === 'sns' ? ['topic', 'subscription'] : ['bus', 'rule'];
     return warning(
       subject,
-      `This app defines no ${listener} for the ${kind}. Its messages will count as published, but nothing will receive them`,
+      `This app does not define a ${listener} for the ${kind}. Messages sent there will count as published, but nothing will receive them`,
       `add a ${listener}, or accept this finding if another app defines one`,
     );
   });
@@ -134,11 +134,11 @@ export function checkDestinations({ destinations }: DeploymentFacts): Result[] {
 export function checkSource({ consumers }: DeploymentFacts): Result[] {
   return consumers.map(({ function: fn, hasSource }) =>
     hasSource
-      ? pass(fn, 'The source is fixed')
+      ? pass(fn, 'The consumer has a fixed source name')
       : warning(
           fn,
-          'The consumer trusts the source that each message claims. If the same id arrives under two source names, the message is handled twice',
-          'set source in addConsumer, or accept this finding if the code sets it or several trusted senders share the queue',
+          'The consumer trusts the source name given in each message. If the same id arrives under two source names, the message is handled twice',
+          'set source in addConsumer. If your code already sets the source, or if several trusted senders share the queue, accept this finding instead',
         ),
   );
 }

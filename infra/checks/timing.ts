@@ -1,4 +1,5 @@
 import { defaults } from '../../shared/core/defaults.ts';
+import { plural } from '../../shared/operations/format.ts';
 import { type DeploymentFacts, functionOf } from './facts.ts';
 import { duration, durationCode, fail, pass, type Result, unknown, warning } from './finding.ts';
 
@@ -27,7 +28,7 @@ function messageLease(id: string, seconds: number, timeout: number): Result {
   if (seconds >= needed) return pass(id, found);
   return fail(
     id,
-    `${found}, shorter than the function's timeout of ${duration(timeout)} + a margin of ${duration(MARGIN)} = ${duration(needed)}`,
+    `${found}, but it must be at least ${duration(needed)}: the function's timeout of ${duration(timeout)} plus a margin of ${duration(MARGIN)}`,
     `set RELAYBOX_LEASE_MARGIN_SECONDS to at least ${MARGIN}, or RELAYBOX_MESSAGE_LEASE_SECONDS to at least ${needed}`,
   );
 }
@@ -38,8 +39,8 @@ function bucketLease(id: string, seconds: number): Result {
   if (seconds >= needed) return pass(id, found);
   return fail(
     id,
-    `${found}, shorter than one round of publishing (${duration(PUBLISH_ROUND_SECONDS)}) + a margin of ${duration(MARGIN)} = ${duration(needed)}`,
-    `set relay: { lease: ${durationCode(needed)} } or more`,
+    `${found}, but it must be at least ${duration(needed)}: one round of publishing (${duration(PUBLISH_ROUND_SECONDS)}) plus a margin of ${duration(MARGIN)}`,
+    `set relay: { lease: ${durationCode(needed)} } or longer`,
   );
 }
 
@@ -49,14 +50,30 @@ export function checkSweepRetries(facts: DeploymentFacts): Result[] {
     const { id, function: fn, intervalSeconds, retryAttempts, maxEventAgeSeconds: age } = schedule;
     const { asyncRetryAttempts: retries, asyncMaxEventAgeSeconds: kept } = functionOf(facts, fn) ?? {};
     if (retries === undefined || kept === undefined) {
-      return unknown(id, `Could not determine the retry settings of ${fn}`, 'set them to literal values');
+      return unknown(
+        id,
+        `Could not determine the retry settings of ${fn}`,
+        'use literal values for these settings',
+      );
     }
     const maxAge = `maxEventAge: ${durationCode(intervalSeconds)}`;
-    const stale = `Lambda keeps throttled sweeps of ${fn} for ${duration(kept)}`;
+    const stale = `When ${fn} is throttled, Lambda keeps the function's sweeps queued for ${duration(kept)}`;
     const problems = [
-      [retryAttempts > 0, `The schedule retries ${retryAttempts} times`, 'retryAttempts: 0 on the schedule'],
-      [age > intervalSeconds, `The schedule keeps a sweep for ${duration(age)}`, `${maxAge} on the schedule`],
-      [retries > 0, `Lambda retries ${fn} ${retries} times`, 'retryAttempts: 0 on the function'],
+      [
+        retryAttempts > 0,
+        `The schedule retries up to ${plural(retryAttempts, 'time')}`,
+        'retryAttempts: 0 on the schedule',
+      ],
+      [
+        age > intervalSeconds,
+        `The schedule keeps an undelivered sweep for ${duration(age)}`,
+        `${maxAge} on the schedule`,
+      ],
+      [
+        retries > 0,
+        `Lambda retries ${fn} up to ${plural(retries, 'time')}`,
+        'retryAttempts: 0 on the function',
+      ],
       [kept > intervalSeconds, stale, `${maxAge} on the function`],
     ].filter(([applies]) => applies);
     if (problems.length === 0) return pass(id, 'Late sweeps are dropped');
@@ -79,6 +96,6 @@ export function checkAutoPause({ database, schedules }: DeploymentFacts): Result
     .filter(({ intervalSeconds }) => intervalSeconds <= pause)
     .map((schedule) => `${schedule.function} every ${duration(schedule.intervalSeconds)}`);
   if (awake.length === 0) return [pass(id, 'The cluster can pause between sweeps')];
-  const message = `The cluster pauses after ${duration(pause)} without a connection, but sweeps keep it awake: ${awake.join(', ')}`;
+  const message = `The cluster is set to pause after ${duration(pause)} without a connection, but these sweeps keep it awake: ${awake.join(', ')}`;
   return [warning(id, message, 'set maintenance.interval and every sweepInterval to 15 minutes or more')];
 }

@@ -10,5 +10,5 @@ const FOLDER = import.meta.url.endsWith('.ts') ? '../../dist/bundles/' : '../../
 export function bundle(engine: Engine, name: 'relay' | 'ingest' | 'maintain' | 'migrate'): lambda.Code {
   const folder = fileURLToPath(new URL(`${FOLDER}${engine.name}/${name}`, import.meta.url));
   if (existsSync(`${folder}/index.mjs`)) return lambda.Code.fromAsset(folder);
-  throw new Error(`The bundle ${folder} is missing. Run npm run build:functions.`);
+  throw new Error(`The bundle ${folder} is missing. Run "npm run build:functions".`);
 }

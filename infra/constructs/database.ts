@@ -222,7 +222,7 @@ export class Database {
     if (iamUser !== undefined) return { iamUser };
     if (secret !== undefined) return { secret };
     throw new Error(
-      `${this.id} has no secret that the CDK can see. Pass \`secret\`, or \`iamUser\` for IAM authentication.`,
+      `The CDK cannot find a secret for ${this.id}. Pass \`secret\`, or pass \`iamUser\` to use IAM authentication.`,
     );
   }
 }

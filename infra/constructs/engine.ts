@@ -19,7 +19,9 @@ export class Engine {
     if (engine === undefined) return undefined;
     if (/postgres/i.test(engine.engineType)) return Engine.POSTGRES;
     if (/^sqlserver/i.test(engine.engineType)) return Engine.SQLSERVER;
-    throw new Error(`Relaybox runs on PostgreSQL and SQL Server; this database is ${engine.engineType}`);
+    throw new Error(
+      `Relaybox supports PostgreSQL and SQL Server, but this database's engine is ${engine.engineType}`,
+    );
   }
 
   readonly name: 'postgres' | 'sqlserver';

@@ -41,7 +41,8 @@ const OPTIONAL_DRIVERS = [
 /** Bundles an entry file with the project's own esbuild. It needs neither Docker nor a lock file. */
 export function handlerCode(entry: string, bundling: HandlerBundling = {}): lambda.Code {
   const file = resolve(entry);
-  if (!existsSync(file)) throw new Error(`There is no handler at ${file}. Check the entry path "${entry}".`);
+  if (!existsSync(file))
+    throw new Error(`The handler file ${file} does not exist. Check the entry path "${entry}".`);
   return lambda.Code.fromAsset(dirname(file), {
     assetHashType: AssetHashType.OUTPUT,
     bundling: {
@@ -115,6 +116,6 @@ function esbuild(entry: string): { buildSync(options: Record<string, unknown>): 
   const from = [entry, resolve('package.json'), import.meta.url].find((each) => isInstalled('esbuild', each));
   if (from !== undefined) return createRequire(from)('esbuild');
   throw new Error(
-    `Bundling ${entry} requires esbuild. Run npm install --save-dev esbuild, or pass \`code\` or \`function\` instead.`,
+    `Bundling ${entry} requires esbuild. Run "npm install --save-dev esbuild", or pass \`code\` or \`function\` instead.`,
   );
 }

@@ -61,5 +61,5 @@ export class Handler extends Construct {
 function typesOf(handler: Construct, { messageType, messageTypes }: HandlerProps): string[] {
   if (messageType && messageTypes === undefined) return [messageType];
   if (messageType === undefined && messageTypes?.length) return [...new Set(messageTypes)];
-  throw new Error(`${handler.node.path} needs either \`messageType\` or a non-empty \`messageTypes\`.`);
+  throw new Error(`${handler.node.path} needs either \`messageType\` or a non-empty \`messageTypes\` array.`);
 }

@@ -37,7 +37,7 @@ export class Logins extends Construct {
     this.#options = options;
     if (options?.iam && database.engine.name === 'sqlserver') {
       throw new Error(
-        'logins.iam is for PostgreSQL only: RDS for SQL Server does not support IAM database users.',
+        'logins.iam works only with PostgreSQL, because RDS for SQL Server does not support IAM database users.',
       );
     }
   }
@@ -81,7 +81,7 @@ export class Logins extends Construct {
     const username = `${prefix ?? `relaybox_${hash}`}_${role}`;
     if (iam) return { iamUser: username };
     const secret = new secretsmanager.Secret(this, role, {
-      description: `Relaybox: the database login ${username}`,
+      description: `Relaybox: credentials for the database login ${username}`,
       generateSecretString: {
         secretStringTemplate: JSON.stringify({ username }),
         generateStringKey: 'password',
@@ -92,7 +92,7 @@ export class Logins extends Construct {
     Validations.of(secret).acknowledge({
       id: 'AwsSolutions-SMG4',
       reason:
-        'To rotate, change the secret and run the migrate function. logins.iam avoids passwords altogether',
+        'To rotate the password, change the secret and run the migrate function. To avoid passwords altogether, use logins.iam',
     });
     if (this.#migrate) this.#database.grantConnect(this.#migrate, { secret });
     return { secret };

@@ -53,7 +53,7 @@ export class Network extends Construct {
       'relaybox:no-way-to-database',
       fn instanceof lambda.Function
         ? `${fn.node.path} runs outside a VPC, but the database is in ${this.vpc.node.path}. Set the function's \`vpc\`.`
-        : `${fn.node.path} is imported without its security group, so Relaybox cannot give it access to the database. Import it with \`securityGroup\`, or add the rule yourself.`,
+        : `${fn.node.path} was imported without its security group, so Relaybox cannot give the function access to the database. Pass \`securityGroup\` when you import the function, or add the security group rule yourself.`,
     );
   }
 
@@ -68,5 +68,5 @@ export class Network extends Construct {
 function privateSubnets(vpc: ec2.IVpc): ec2.SubnetSelection {
   if (vpc.privateSubnets.length > 0) return { subnetType: ec2.SubnetType.PRIVATE_WITH_EGRESS };
   if (vpc.isolatedSubnets.length > 0) return { subnetType: ec2.SubnetType.PRIVATE_ISOLATED };
-  throw new Error(`${vpc.node.path} has no private subnets. Add some, or pass \`vpcSubnets\`.`);
+  throw new Error(`${vpc.node.path} has no private subnets. Add private subnets, or pass \`vpcSubnets\`.`);
 }

@@ -19,13 +19,14 @@ export interface Producer extends ProduceOptions {
 
 export function warnOfImportedFunction(fn: lambda.IFunction, environment: Record<string, string>): void {
   const problem =
-    'is imported, so Relaybox cannot set its environment. Call addEnvironment where you define it:';
+    'is imported, so Relaybox cannot set its environment variables. In the code that defines the function, call addEnvironment for each of these variables:';
   const variables = Object.entries(environment).map(([name, value]) => `${name}=${value}`);
   warn(fn, 'relaybox:imported-function', problem, variables);
 }
 
 export function warnOfMissingRole(fn: lambda.IFunction, wakeQueue: sqs.IQueue, login: Login): void {
-  const problem = 'is imported without its role. Import it with `role`, or grant these yourself:';
+  const problem =
+    'was imported without its role. Pass `role` when you import the function, or grant these permissions yourself:';
   warn(fn, 'relaybox:imported-role', problem, [
     `sqs:SendMessage on ${wakeQueue.queueArn}`,
     'secret' in login

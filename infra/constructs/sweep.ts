@@ -47,7 +47,7 @@ function roleToInvoke({ stack, functionArn }: lambda.IFunction): iam.Role {
     (stack.node.tryFindChild(id) as iam.Role | undefined) ??
     new iam.Role(stack, id, {
       assumedBy: new iam.ServicePrincipal('scheduler.amazonaws.com', { conditions }),
-      description: 'Lets schedules invoke the Relaybox functions',
+      description: 'Allows schedules to invoke the Relaybox functions',
     });
   role.addToPolicy(new iam.PolicyStatement({ actions: ['lambda:InvokeFunction'], resources: [functionArn] }));
   return role;

@@ -40,7 +40,9 @@ export class WakeQueue extends Construct {
     super(scope, id);
     // FIFO queues cannot delay a single message.
     if (props.wakeQueue?.fifo)
-      throw new Error(`${props.wakeQueue.node.path} is a FIFO queue: a wake queue must be standard.`);
+      throw new Error(
+        `${props.wakeQueue.node.path} is a FIFO queue, but a wake queue must be a standard queue.`,
+      );
     this.queue = props.wakeQueue ?? this.createQueue(props);
     this.url = this.queue.queueUrl;
     this.#maxConcurrency = props.maxConcurrency ?? 2;
@@ -68,7 +70,7 @@ export class WakeQueue extends Construct {
     });
     Validations.of(queue).acknowledge({
       id: 'AwsSolutions-SQS3',
-      reason: 'A wake carries no data, and if one is lost, the next sweep picks up the work',
+      reason: 'A wake carries no data. If a wake is lost, the next sweep picks up the work',
     });
     return queue;
   }
@@ -117,7 +119,7 @@ export class HandlerWakes {
     acknowledgeWildcard(
       fn.role,
       arn,
-      'Only the wake queues of this Relaybox have this prefix, and a wake carries no data',
+      'This prefix matches only the wake queues of this Relaybox construct. A wake carries no data',
     );
     for (const { wakeQueue } of this.#routes.values()) wakeQueue?.grantSendMessages(fn);
     this.#senders.push(fn);

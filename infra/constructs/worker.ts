@@ -64,7 +64,7 @@ export function worker(
 ): lambda.Function {
   const { common, role } = spec;
   if ([spec.entry, spec.code, spec.function].filter(Boolean).length !== 1) {
-    throw new Error(`${scope.node.path} needs exactly one of \`entry\`, \`code\` and \`function\`.`);
+    throw new Error(`${scope.node.path} needs exactly one of \`entry\`, \`code\` or \`function\`.`);
   }
   const fn = spec.function ?? createFunction(scope, 'Function', spec);
   if (spec.function) {

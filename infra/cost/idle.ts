@@ -96,13 +96,13 @@ function sweeps(resources: Resources): CostPart[] {
   const count = sum(runs.map((run) => run.count));
   const gbSeconds = sum(runs.map((run) => run.count * run.gb * IDLE_RUN_SECONDS));
   const compute = count * prices.lambdaRequest.dollars + gbSeconds * prices.lambdaGbSecond.dollars;
-  const how = `${Math.round(count).toLocaleString('en-US')} runs of ${plural(runs.length, 'schedule')}`;
+  const how = `${Math.round(count).toLocaleString('en-US')} runs across ${plural(runs.length, 'schedule')}`;
   const logsGb = (count * LOG_BYTES_PER_RUN) / 1e9;
   return [
-    { name: 'Sweeps: Lambda', how: `${how}, ${IDLE_RUN_SECONDS * 1000} ms each`, dollars: compute },
+    { name: 'Sweeps: Lambda', how: `${how}, ${IDLE_RUN_SECONDS * 1000} ms per run`, dollars: compute },
     part('Sweeps: Scheduler', how, count, prices.schedulerInvocation),
     part('Sweeps: traces', how, count, prices.traceMonth),
-    part('Sweeps: logs', `${how}, ${LOG_BYTES_PER_RUN / 1000} KB each`, logsGb, prices.logsGb),
+    part('Sweeps: logs', `${how}, ${LOG_BYTES_PER_RUN / 1000} KB per run`, logsGb, prices.logsGb),
   ];
 }
 
@@ -119,7 +119,11 @@ function network(nats: number, endpoints: Properties[]): CostPart[] {
   const how = `${plural(interfaces.length, 'endpoint')}, ${plural(zones, 'zone')} in total, excluding data charges`;
   const dollars = nats * HOURS * (prices.natHour.dollars + prices.publicAddressHour.dollars);
   return [
-    { name: 'NAT gateways', how: `${nats} with a public address, excluding data charges`, dollars },
+    {
+      name: 'NAT gateways',
+      how: `${plural(nats, 'gateway')} with a public address, excluding data charges`,
+      dollars,
+    },
     part('VPC endpoints', how, zones * HOURS, prices.interfaceEndpointHour),
   ];
 }
@@ -128,7 +132,7 @@ function instance({ Engine, DBInstanceClass, MultiAZ, AllocatedStorage = 0 }: Pr
   if (DBInstanceClass === 'db.serverless') return [];
   const zones = MultiAZ === true ? 2 : 1;
   const price = instanceHours[`${Engine} ${DBInstanceClass}`];
-  const how = `${zones === 2 ? 'two zones' : 'one zone'}${price ? '' : ', see the RDS price list'}`;
+  const how = `${zones === 2 ? 'two zones' : 'one zone'}${price ? '' : ' (see the RDS price list)'}`;
   return [
     part(`Database ${Engine} ${DBInstanceClass}`, how, zones * HOURS, price),
     part('Database storage', `${AllocatedStorage} GB`, zones * Number(AllocatedStorage), prices.gp3GbMonth),

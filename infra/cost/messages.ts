@@ -15,7 +15,7 @@ const REQUESTS_OF_WAKE = 3;
 export function messagesCost({ transport, together }: Traffic): CostPart[] {
   const batches = MILLION / together;
   const requests = (number: number) => number * prices.sqsRequest.dollars;
-  const each = together === 1 ? 'each alone' : `${together} together`;
+  const each = together === 1 ? 'one message at a time' : `${together} messages at a time`;
   // A bus or topic delivers each message to the queue separately.
   const publishing = {
     sqs: { name: 'Publishing to SQS', how: each, dollars: requests(batches) },
@@ -32,8 +32,12 @@ export function messagesCost({ transport, together }: Traffic): CostPart[] {
   };
   return [
     publishing[transport],
-    { name: 'Wakes of relay and handler', how: each, dollars: 2 * REQUESTS_OF_WAKE * requests(batches) },
-    { name: 'Receiving by ingest', how: `${each}, received and deleted`, dollars: 2 * requests(batches) },
+    { name: 'Waking the relay and handler', how: each, dollars: 2 * REQUESTS_OF_WAKE * requests(batches) },
+    {
+      name: 'Reading the queue (ingest)',
+      how: `receives and deletes ${each}`,
+      dollars: 2 * requests(batches),
+    },
     { name: 'Lambda: relay', how: '512 MB, 100 ms', dollars: batches * run(0.5, 0.1) },
     { name: 'Lambda: ingest', how: '256 MB, 50 ms', dollars: batches * run(0.25, 0.05) },
     { name: 'Lambda: handler', how: '512 MB, 100 ms', dollars: batches * run(0.5, 0.1) },

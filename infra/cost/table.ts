@@ -2,10 +2,10 @@ import { sum } from '../checks/finding.ts';
 import type { CostPart } from './idle.ts';
 
 /** The estimate as a Markdown table, with a total. */
-export function costTable(parts: readonly CostPart[]): string {
+export function costTable(parts: readonly CostPart[], unit = '$ a month'): string {
   const rows = parts.map(({ name, how, dollars }) => [name, how, money(dollars)]);
   const total = ['**total**', '', `**${money(totalOf(parts))}**`];
-  const all = [['part', 'calculation', '$ a month'], ['---', '---', '---:'], ...rows, total];
+  const all = [['part', 'calculation', unit], ['---', '---', '---:'], ...rows, total];
   return all.map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 

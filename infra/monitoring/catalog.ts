@@ -13,38 +13,38 @@ const LASTING = [2, 3] as const;
 export const catalog = {
   OldestDueAge: {
     what: 'A message is overdue.',
-    todo: 'Check that its relay or handler is deployed, running and keeping up.',
+    todo: 'Check that the relay or handler responsible for it is deployed, running and keeping up.',
   },
   FailedMessages: {
     what: 'Messages have failed and will not be retried.',
-    todo: 'View their errors with "relaybox failed". Fix the cause, then requeue or discard them.',
+    todo: 'View their errors with "relaybox failed". Fix the cause, then requeue or discard the messages.',
   },
   UnavailableLanes: {
     what: 'A destination, or a service that a handler calls, is unavailable.',
-    todo: 'Read the error in "relaybox status". Relaybox keeps probing and resumes on its own.',
+    todo: 'Run "relaybox status" to see the error. Relaybox keeps probing and resumes on its own.',
     when: [2, 2],
   },
   LostLeases: {
     what: 'Leases keep expiring while workers are still running.',
-    todo: 'Look for a slow database, a slow broker or a second worker on the same tables.',
+    todo: 'Check whether the database or the broker is slow, or whether a second worker is using the same tables.',
     when: [3, 12],
   },
   FunctionErrors: {
     what: 'A function keeps failing.',
-    todo: 'Check its logs. The database may be down or rejecting the login.',
+    todo: 'Check its logs. The database may be down, or it may be rejecting the login.',
     when: LASTING,
   },
   QueueAge: {
     what: 'A message has been waiting in a queue for too long.',
-    todo: 'Check the function for errors and throttling. Make sure that its event source is enabled.',
+    todo: "Check whether the function that reads the queue is failing or being throttled. Make sure that the function's event source is enabled.",
   },
   DeadLetters: {
     what: 'There are messages in a dead-letter queue.',
-    todo: "Find the cause in the function's logs, fix it, then redrive the queue.",
+    todo: "Find the cause in the function's logs and fix it. Then redrive the dead-letter queue.",
   },
   MaintainNotRunning: {
     what: 'The maintain function is failing or not running. Old rows are not being deleted, and most other alarms have no data.',
-    todo: 'Check its schedule and logs.',
+    todo: "Check the function's schedule and logs.",
   },
   HeldSnapshot: {
     what: 'A transaction has been open for 15 minutes, or a million dead rows are waiting for vacuum. Delivery will slow down.',
@@ -53,23 +53,23 @@ export const catalog = {
   },
   Storage: {
     what: "Relaybox's tables have reached their size threshold.",
-    todo: 'Look for a backlog or unhandled types. If you find neither, shorten the retention period or raise maxTableSize.',
+    todo: 'Look for a backlog or for message types without a handler. If you find neither, shorten the retention period or raise maxTableSize.',
   },
 
   RelayNotRunning: {
     what: 'The relay is failing or not running. Nothing is being published.',
-    todo: 'Check its schedule, reserved concurrency and logs.',
+    todo: "Check the relay's schedule, reserved concurrency and logs.",
   },
   BlockedKeys: {
     what: 'A Failed message is blocking later messages with the same key.',
     todo: 'Requeue or discard the Failed message.',
   },
   UnhandledTypes: {
-    what: 'Messages are due for a type that has no running handler.',
+    what: 'Messages are due, but no handler is running for their type.',
     todo: 'Deploy a handler for that type, or discard the messages.',
   },
   UnknownDestinations: {
-    what: 'Messages are due for a destination that no relay serves.',
+    what: 'Messages are due, but no relay serves their destination.',
     todo: 'Add the destination to a relay, or discard the messages.',
   },
   ExpiredLeases: {
@@ -88,16 +88,16 @@ export const catalog = {
   },
   HopLimit: {
     what: 'Messages are triggering each other in a loop.',
-    todo: 'Find their types with "relaybox failed", break the loop, then discard the messages.',
+    todo: 'Run "relaybox failed" to see which message types are involved. Break the loop, then discard the messages.',
   },
   FunctionThrottles: {
     what: 'Lambda keeps throttling a function.',
-    todo: "Raise its reserved concurrency or the account's concurrency limit.",
+    todo: "Raise the function's reserved concurrency or the account's concurrency limit.",
     when: LASTING,
   },
   FunctionTimeouts: {
-    what: 'A function keeps reaching its timeout.',
-    todo: 'Find out what it is waiting for, or give it more time or memory.',
+    what: 'A function keeps timing out.',
+    todo: 'Find out what the function is waiting for, or give the function more time or memory.',
     when: LASTING,
   },
   RecursionDrops: {
@@ -106,7 +106,7 @@ export const catalog = {
   },
   DatabaseConnections: {
     what: 'The database has reached 80% of its connection limit.',
-    todo: 'Find out which clients are holding connections. Lower concurrency or parallelism, or raise the limit.',
+    todo: 'Find out which clients are holding connections. Reduce concurrency or parallelism, or raise the connection limit.',
     when: [3, 3],
   },
 } as const satisfies Record<string, AlarmRule>;

@@ -39,7 +39,9 @@ export function dashboardRows(scope: IConstruct, props: MonitoringProps, graphed
     [functions('Invocations'), functions('Errors'), functions('Throttles'), functions('Duration', 'p99')],
     [
       graph('Database connections', () => (metricDimension ? [databaseConnections(metricDimension)] : [])),
-      graph('Oldest transaction (s)', () => [metrics.ofService('OldestTransactionAgeSeconds', 'Maximum')]),
+      graph('Oldest transaction (seconds)', () => [
+        metrics.ofService('OldestTransactionAgeSeconds', 'Maximum'),
+      ]),
       graph('Dead rows', () => [metrics.ofService('DeadRows', 'Maximum')]),
       graph('Table size (bytes)', () => [metrics.ofService('TableBytes', 'Maximum')]),
     ],
@@ -57,8 +59,8 @@ function messageRows(metrics: RelayboxMetrics, { queues, deadLetterQueues }: Gra
       ours('Handlers (p99 ms)', 'p99', 'HandlerMs'),
     ],
     [
-      ours('Oldest due message (s)', 'Maximum', 'OldestDueAgeSeconds'),
-      graph('Oldest queued message (s)', () => labelled(queues, queueAge)),
+      ours('Oldest due message (seconds)', 'Maximum', 'OldestDueAgeSeconds'),
+      graph('Oldest queued message (seconds)', () => labelled(queues, queueAge)),
       ours('Backlog', 'Maximum', 'Backlog'),
       ours('Stopped lanes', 'Maximum', ...STOPPED),
     ],

@@ -161,7 +161,7 @@ export class Monitoring extends Construct {
     if (seconds > QUERY_WINDOW_SECONDS) {
       Annotations.of(this).addWarningV2(
         'relaybox:sparse-figures',
-        `Maintenance runs every ${every.toHumanString()}, which is not often enough for reliable alarms. Set its interval to 90 minutes or less.`,
+        `Maintenance runs every ${every.toHumanString()}, which is not often enough for reliable alarms. Set the maintenance interval to 90 minutes or less.`,
       );
     }
     return wholeMinutes(Math.min(seconds, QUERY_WINDOW_SECONDS));

@@ -19,7 +19,9 @@ export function appDatabase(scope: Construct, settings: AppSettings, vpc: ec2.IV
   const { engine, databaseName } = settings;
   if (settings.database === 'existing') return existing(scope, settings, vpc);
   if (vpc === undefined) {
-    throw new Error('Set relaybox:database=existing: an emulator has no VPC for a new database.');
+    throw new Error(
+      'Cannot create a database on an emulator, because there is no VPC. Set relaybox:database=existing.',
+    );
   }
   const instance = new rds.DatabaseInstance(scope, 'Database', {
     ...(engine === 'postgres'
@@ -37,7 +39,7 @@ export function appDatabase(scope: Construct, settings: AppSettings, vpc: ec2.IV
   if (engine === 'sqlserver') {
     Validations.of(instance).acknowledge({
       id: 'AwsSolutions-RDS3',
-      reason: 'SQL Server Express has no standby; use another edition if you need one',
+      reason: 'SQL Server Express does not support a standby. If you need a standby, use another edition',
     });
   }
   return Database.fromInstance(instance, { databaseName });

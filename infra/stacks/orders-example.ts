@@ -32,7 +32,7 @@ export class OrdersExample extends Construct {
   ) {
     super(scope, id);
     const inbox = relaybox.ingests.find((each) => each.source === source && each.consumer === '');
-    if (inbox === undefined) throw new Error(`The example needs an inbox with the source ${source}.`);
+    if (inbox === undefined) throw new Error(`The example needs an inbox whose source is ${source}.`);
     const code = (file: string) => ({
       entry: fileURLToPath(new URL(`../../examples/orders/${file}.ts`, import.meta.url)),
       bundling: { conditions: [engine] },

@@ -110,7 +110,7 @@ export class RelayboxStack extends Stack {
     else if (!alarmTopicArn && !emulator) {
       Annotations.of(this).addWarningV2(
         'relaybox:no-alarm-subscriber',
-        'The alarm topic has no subscribers. Set -c relaybox:alarmEmail=… or -c relaybox:alarmTopicArn=….',
+        'The alarm topic has no subscribers. Pass -c relaybox:alarmEmail=<address> or -c relaybox:alarmTopicArn=<arn>.',
       );
     }
     return topic;

@@ -19,7 +19,7 @@ const settleMs = 60_000;
 /** Places orders while it injects faults, then counts the results. */
 export async function badDay(options: DemoOptions, cleanup: Cleanup, progress: Progress): Promise<Outcome> {
   const deliveries = new Deliveries(options.seed);
-  const server = options.engine === 'sqlserver' ? 'a database on SQL Server' : 'PostgreSQL';
+  const server = options.engine === 'sqlserver' ? 'a SQL Server database' : 'PostgreSQL';
   progress.phase(`starting ${server}, SQS, EventBridge and the functions`);
   const system = await start(options, cleanup, deliveries);
   const records = await openRecords(cleanup, system);
@@ -48,7 +48,7 @@ export async function badDay(options: DemoOptions, cleanup: Cleanup, progress: P
   await settled(records);
   stopping.abort();
   await watching;
-  progress.phase('counting, from the tables alone');
+  progress.phase('counting the results in the tables');
   const counted = await tally(records);
   progress.end();
   return {
@@ -79,15 +79,15 @@ async function start(options: DemoOptions, cleanup: Cleanup, deliveries: Deliver
 async function faults(system: LocalSystem, options: DemoOptions, progress: Progress): Promise<number> {
   let kills = 0;
   const kill = async (when: 'before' | 'after', what: string): Promise<void> => {
-    progress.phase(`killing a relay in mid-batch: ${what}`);
+    progress.phase(`killing a relay mid-batch: ${what}`);
     if (await killRelayInMidBatch(system, when, 15_000)) kills += 1;
-    else progress.note('no relay published anything within 15 s, so none was killed');
+    else progress.note('no relay published anything within 15 s, so no relay was killed');
   };
   progress.phase('placing orders');
   await sleep(1000);
   await kill('before', 'the broker has not seen the batch');
   await sleep(1000);
-  await kill('after', 'the broker has the batch, the relay does not know');
+  await kill('after', 'the broker has the batch, but the relay does not know that yet');
   await sleep(1000);
   progress.phase(`the broker is down for ${options.outage} s`);
   await Promise.all([system.gates.sqs.down(), system.gates.eventBridge.down()]);
@@ -108,7 +108,7 @@ async function watch(
     const left = await unfinished(records).catch(() => undefined);
     if (left) {
       progress.update(
-        `${placed.orders} orders · to publish ${left.outbox} · on queues ${left.queued} · to handle ${left.inbox}`,
+        `${placed.orders} orders · ${left.outbox} to publish · ${left.queued} in queues · ${left.inbox} to handle`,
       );
     }
     await sleep(300, undefined, { signal }).catch(() => undefined);

@@ -21,11 +21,11 @@ export type DemoOptions = v.InferOutput<typeof schema>;
 
 export const usage = `npm run demo -- [--orders 200] [--seed 7] [--outage 8] [--engine postgres] [--json]
 
-  --orders <n>   orders to place, 10 to 5000
-  --seed <n>     the same seed makes the same orders and the same faults
-  --outage <s>   seconds that the broker is down, 1 to 60
-  --engine <e>   postgres, or sqlserver on the server that RELAYBOX_SQLSERVER_URL names
-  --json         one line of JSON on standard output; progress goes to standard error`;
+  --orders <n>   the number of orders to place (10 to 5000)
+  --seed <n>     the random seed; the same seed produces the same orders and faults
+  --outage <s>   how long the broker is down, in seconds (1 to 60)
+  --engine <e>   postgres or sqlserver; sqlserver uses the server at RELAYBOX_SQLSERVER_URL
+  --json         print the result as one line of JSON, and send progress to standard error`;
 
 /** `--sabotage` exists for the demo's own tests, so the usage text leaves it out. */
 export function readOptions(args: readonly string[]): DemoOptions {

@@ -63,21 +63,21 @@ export function toText(outcome: Outcome): string {
     '',
     'WHAT HAPPENED',
     fact('orders placed', placed.orders),
-    fact('order refused, and rolled back', placed.refused, 'its event was too large for the broker'),
-    fact('the broker was down', `${outcome.outageSeconds} s`),
-    fact('relays killed in mid-batch (SIGKILL)', outcome.relayKills),
+    fact('order refused and rolled back', placed.refused, 'its event was too large for the broker'),
+    fact('broker downtime', `${outcome.outageSeconds} s`),
+    fact('relays killed mid-batch (SIGKILL)', outcome.relayKills),
     fact('messages published', tally.published, 'order.placed and invoice.created'),
-    fact('deliveries of a message seen before', outcome.redelivered),
-    fact('  of those recognised and dropped', outcome.duplicatesSuppressed),
+    fact('duplicate deliveries', outcome.redelivered),
+    fact('  duplicates recognised and dropped', outcome.duplicatesSuppressed),
     '',
     `WHAT IS IN THE TABLES${'invoices'.padStart(27)}${'emails'.padStart(10)}`,
     row('written', (effects) => effects.done),
     row('on their way', (effects) => effects.pending),
-    row('failed, kept for a person to decide', (effects) => effects.failed),
+    row('failed, kept for an operator to review', (effects) => effects.failed),
     ...failures,
-    row('discarded by a person', (effects) => effects.discarded),
+    row('discarded by an operator', (effects) => effects.discarded),
     `  ${''.padEnd(38)}${'————'.padStart(8)}${'————'.padStart(10)}`,
-    row('of the orders placed', () => tally.orders),
+    row('orders placed', () => tally.orders),
     '',
     row('lost', (effects) => effects.lost),
     row('written twice', (effects) => effects.doubled),
@@ -89,13 +89,13 @@ export function toText(outcome: Outcome): string {
 function conclusion(outcome: Outcome): string {
   const seconds = (outcome.elapsedMs / 1000).toFixed(1);
   if (lawHolds(outcome)) {
-    return `✔ Every order has its invoice and its email once, or is listed as Failed. (${seconds} s)`;
+    return `✔ Every order has exactly one invoice and one email, or is listed as Failed. (${seconds} s)`;
   }
   const { tally } = outcome;
   if (lostOf(tally) + doubledOf(tally) === 0) {
-    return `✘ Nothing is lost or doubled, but ${tally.pending} messages were still on their way after ${seconds} s.`;
+    return `✘ Nothing was lost or duplicated, but ${tally.pending} messages were still on their way after ${seconds} s.`;
   }
-  return `✘ A promise was broken: ${lostOf(tally)} effects are lost, ${doubledOf(tally)} were written twice. (${seconds} s)`;
+  return `✘ A guarantee was broken: ${lostOf(tally)} invoices or emails were lost, and ${doubledOf(tally)} were written twice. (${seconds} s)`;
 }
 
 function shorten(text: string): string {

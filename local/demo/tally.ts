@@ -4,10 +4,10 @@ import type { Cleanup } from '../cleanup.ts';
 import type { LocalSystem } from '../system.ts';
 
 /** What became of an order at one consumer. It is `lost` if it has no effect and no message is left to cause one. */
-type Fate = 'done' | 'pending' | 'failed' | 'discarded' | 'lost';
+type OrderState = 'done' | 'pending' | 'failed' | 'discarded' | 'lost';
 
-/** One consumer's orders by fate, and the number of surplus effects. */
-export type Effects = Record<Fate | 'doubled', number>;
+/** One consumer's orders by state, and the number of surplus effects. */
+export type Effects = Record<OrderState | 'doubled', number>;
 
 export type Tally = Awaited<ReturnType<typeof tally>>;
 export type Records = Awaited<ReturnType<typeof openRecords>>;
@@ -83,13 +83,13 @@ async function effectsIn(
   );
   const effects = { done: 0, pending: 0, failed: 0, discarded: 0, lost: 0, doubled: 0 };
   for (const { id, n } of orders) {
-    effects[Number(n) > 0 ? 'done' : fateOf(id.toLowerCase(), messages)] += 1;
+    effects[Number(n) > 0 ? 'done' : stateOf(id.toLowerCase(), messages)] += 1;
     effects.doubled += Math.max(0, Number(n) - 1);
   }
   return effects;
 }
 
-function fateOf(orderId: string, messages: readonly StoredMessage[]): Fate {
+function stateOf(orderId: string, messages: readonly StoredMessage[]): OrderState {
   const states = messages
     .filter(({ payload }) => payload.toLowerCase().includes(orderId))
     .map(({ state }) => state);

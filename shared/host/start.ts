@@ -84,7 +84,7 @@ export async function startIngestOn<Tx>(engine: Engine<Tx>, options: IngestHostO
 const handlers = v.custom((given) => {
   const list = Object.values(given ?? {});
   return list.length > 0 && list.every((each) => typeof each === 'function');
-}, 'a list or an object of functions made by inboxHandler');
+}, 'a list or an object whose values are functions created with inboxHandler');
 
 /**
  * Runs inbox handlers until the host is stopped. You can deploy the same handlers to Lambda at the same time.

@@ -35,9 +35,12 @@ export function redeliver(records: readonly SqsRecord[]): SqsBatchResponse {
 
 const NOTES = {
   Duplicates: ['info', 'Skipped a duplicate message'],
-  DuplicatesThatDiffer: ['warn', 'Skipped a message that reuses a known id with a different type or payload'],
+  DuplicatesThatDiffer: [
+    'warn',
+    'Skipped a message that has the same id as an earlier message but a different type or payload',
+  ],
   Dropped: ['warn', 'Dropped a message whose type is not in messageTypes'],
-  HopLimit: ['error', 'Rejected a message that is over the hop limit'],
+  HopLimit: ['error', 'Rejected a message that exceeded the hop limit'],
 } as const;
 
 const MAX_LINES_PER_KIND = 20;

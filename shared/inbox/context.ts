@@ -66,7 +66,7 @@ export async function readMessage<Payload>(
 ): Promise<Message<Payload>> {
   const { payload: text, source, messageType, attempt, createdAt } = unread;
   const schema = messages ? (definitionOf(messages, messageType)?.schema as typeof own) : own;
-  if (messages && !schema) throw new Rejected('its message type is not in messages');
+  if (messages && !schema) throw new Rejected('The message type is not listed in the "messages" option');
   const parsed = raw ? text : parse(text);
   // Without a schema the application says what its payload is.
   const payload = schema === undefined ? (parsed as Payload) : await validated(schema, parsed);
@@ -125,7 +125,7 @@ function parse(text: string): unknown {
     return JSON.parse(text);
   } catch {
     // The parser's own message quotes the payload.
-    throw new Rejected('The payload is not JSON. Set raw: true to accept any text.');
+    throw new Rejected('The payload is not valid JSON. Set raw: true to accept any text.');
   }
 }
 

@@ -212,7 +212,7 @@ class DirectConsumer<Payload, Tx, Outbox> {
     const { telemetry } = this.#batch;
     const { kind, retryAfterSeconds: seconds } = failure;
     telemetry.count(kind === 'interrupted' ? 'Released' : 'Retried', 1, this.#batch.laneOf(message));
-    telemetry.logger.warn('A message was not handled. It stays on the queue', {
+    telemetry.logger.warn('A message was not handled and will stay on the queue', {
       ...logFields(record, message),
       ...failure,
     });

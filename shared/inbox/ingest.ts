@@ -90,7 +90,7 @@ export function notStored(
     telemetry?.count('NotStored', records.length);
     const fields = { records: records.length, reason };
     telemetry?.logger.error(
-      'Some records could not be stored in the database. They stay on the queue',
+      'Some records could not be stored in the database. They will stay on the queue',
       fields,
     );
   }

@@ -161,7 +161,7 @@ export class Lane<Payload, Tx, Outbox> {
     const { telemetry, retry } = this.#settings;
     if (kind === 'unavailable' || kind === 'interrupted') {
       if (kind === 'unavailable') this.#run.unavailable ??= reason;
-      telemetry.logger.warn('An attempt was interrupted and does not count as a retry', {
+      telemetry.logger.warn('An attempt was interrupted. It does not count towards the retry limit', {
         ...about(message),
         reason,
       });
@@ -210,6 +210,9 @@ export class Lane<Payload, Tx, Outbox> {
 function notRetried(reason: string): AttemptEnd<never> {
   return {
     kind: 'failure',
-    failure: { kind: 'rejected', reason: `Not retried, because onLeaseLost is 'fail'. ${reason}` },
+    failure: {
+      kind: 'rejected',
+      reason: `The message was not retried, because onLeaseLost is 'fail'. ${reason}`,
+    },
   };
 }

@@ -38,7 +38,7 @@ export class NextTypes {
   #send(types: readonly string[]): void {
     if (types.length === 0 || this.#wake === undefined) return;
     const sending = this.#wake(types).catch((error: unknown) => {
-      this.#telemetry.logger.debug('A wake failed. The next sweep will pick up the messages', {
+      this.#telemetry.logger.debug('A wake could not be sent. The next sweep will pick up the messages', {
         reason: errorText(error),
       });
     });

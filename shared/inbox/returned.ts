@@ -9,7 +9,7 @@ export type ThrowsFailures<Returned> = 0 extends 1 & Awaited<Returned>
   ? unknown // any
   : [Extract<Awaited<Returned>, ToBeThrown>] extends [never]
     ? unknown
-    : { readonly 'throw it: return values are ignored': never };
+    : { readonly 'throw this value: return values are ignored': never };
 
 /** The same check at run time, where types cannot see. Without it the message would be marked Processed. */
 export function refuseWrongReturn(returned: unknown): void {
@@ -18,17 +18,19 @@ export function refuseWrongReturn(returned: unknown): void {
     throw new WrongReturn('The handler returned an error instead of throwing it', { cause: returned });
   }
   if (types.isGeneratorObject(returned)) {
-    throw new WrongReturn('The handler is a generator function, so its body never ran. Remove the *.');
+    throw new WrongReturn(
+      'The handler is a generator function, so its body never ran. Remove the * from its declaration.',
+    );
   }
   const { batchItemFailures, statusCode } = returned as Readonly<Record<string, unknown>>;
   if (Array.isArray(batchItemFailures) && batchItemFailures.length > 0) {
     throw new WrongReturn(
-      'The handler returned batchItemFailures, but Relaybox builds the SQS response itself. Throw to retry the message.',
+      'The handler returned batchItemFailures, but Relaybox builds the SQS response itself. To retry the message, throw an error.',
     );
   }
   if (typeof statusCode === 'number' && statusCode >= 400) {
     throw new WrongReturn(
-      `The handler returned a response with statusCode ${statusCode}, but return values are ignored. Throw to retry the message.`,
+      `The handler returned a response with statusCode ${statusCode}, but return values are ignored. To retry the message, throw an error.`,
     );
   }
 }

@@ -76,7 +76,7 @@ export class Settler {
       onNextTypes(nextTypes);
     } catch (error) {
       this.error = errorText(error);
-      telemetry.logger.error('Could not record the outcome of some messages, so their leases will expire', {
+      telemetry.logger.error('Could not record the outcomes of some messages, so their leases will expire', {
         messages: outcomes.length,
         first: outcomes.slice(0, 5).map(({ message, reason }) => ({ ...about(message), reason })),
         reason: this.error,

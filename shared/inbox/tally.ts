@@ -51,7 +51,7 @@ export class Tally {
     }
     if (step === 'failed') this.add('failed', message);
     if (message.ending)
-      logger.error('A message was marked Failed, but its onFailed callback did not complete', {
+      logger.error('A message was marked as Failed, but its onFailed callback did not complete', {
         event: 'OnFailedAbandoned',
         ...fields,
       });

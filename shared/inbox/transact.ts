@@ -188,7 +188,7 @@ function timeFailure({ fullTime, limitMs, signal }: AttemptOptions<unknown>): At
   const seconds = Math.round(limitMs / 100) / 10;
   return failure(
     'failed',
-    `Timed out: the handler did not finish within ${seconds} s. Speed it up, or raise the function's timeout.`,
+    `Timed out: the handler did not finish within ${seconds} s. Make the handler faster, or raise the function's timeout.`,
   );
 }
 

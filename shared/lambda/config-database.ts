@@ -31,7 +31,7 @@ export const databaseHost = v.pipe(
   }),
   v.check(
     ({ iam, secretArn }) => iam !== (secretArn !== undefined),
-    'configured with exactly one of secretArn and "iam": true',
+    'configured with either secretArn or "iam": true, but not both',
   ),
   v.forward(
     v.check(({ iam, user }) => !iam || user !== undefined, 'set when "iam" is true'),

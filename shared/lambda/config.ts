@@ -206,7 +206,10 @@ function readVariables(environment: Environment) {
   const database =
     'RELAYBOX_DATABASE_URL' in given
       ? v.optional(v.never('omitted when RELAYBOX_DATABASE_URL is set'))
-      : v.nonOptional(variables.RELAYBOX_DATABASE, 'set (or RELAYBOX_DATABASE_URL, on a laptop)');
+      : v.nonOptional(
+          variables.RELAYBOX_DATABASE,
+          'set (for local development, you can set RELAYBOX_DATABASE_URL instead)',
+        );
   const schema = fields({ ...variables, RELAYBOX_DATABASE: database });
   return readInput('environment', schema, { RELAYBOX_DATABASE: undefined, ...given }, { secret: true });
 }

@@ -112,7 +112,7 @@ export async function closeIdleConnections(): Promise<void> {
 
 async function close(pool: Pool): Promise<void> {
   pools.delete(pool);
-  pool.borrower?.closing.abort(new Error('The connections to the database have been closed'));
+  pool.borrower?.closing.abort(new Error('The database connections have been closed'));
   await pool.connections.end().catch(() => undefined);
 }
 
@@ -139,7 +139,7 @@ export function parallelismOf(
   const parallelism = options.parallelism ?? budgetedParallelism ?? defaults.parallelism;
   if (parallelism > (budgetedParallelism ?? Infinity)) {
     lambdaTelemetry().logger.warn(
-      'This function opens more connections than the stack budgeted for. Pass the same parallelism to its construct.',
+      'This function opens more connections than the stack budgeted for. Set parallelism to the same value in the function code and in the CDK construct.',
       { parallelism, budgetedParallelism },
     );
   }

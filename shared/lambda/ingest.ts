@@ -55,7 +55,7 @@ function openInbox<Tx>(engine: Engine<Tx>, options: IngestFunctionOptions) {
   const { consumer, inboxSource: source } = settings;
   if (source === undefined) {
     throw new ConfigurationError(
-      'RELAYBOX_INBOX_SOURCE must be set. It names the sender whose messages this inbox stores.',
+      'RELAYBOX_INBOX_SOURCE must be set to the name of the service that sends messages to this inbox.',
     );
   }
   const connections = sharedConnections(engine, settings, { max: POOL_SIZE });

@@ -57,14 +57,14 @@ export function maintainFor(engine: AdminEngine): (options?: MaintainFunctionOpt
         // Requests skip the schema check, so that `doctor` can report what is missing.
         if (isRequest(event)) return await decide(admin.operations, event, settings, telemetry.logger);
         if (!isSweep(event))
-          throw wrongEvent(event, 'The maintain function', `a request with a command, or ${SWEEPS}`);
+          throw wrongEvent(event, 'The maintain function', `a request with a "command" field, or ${SWEEPS}`);
         // Every cycle checks: under a new row-level policy, a warm function would report zeros and keep the alarms quiet.
         await admin.check();
         const { inboxDays, receiptsDays } = settings.retention;
         if (Math.min(inboxDays, receiptsDays) < SQS_MAX_DAYS && !warned) {
           warned = true;
           telemetry.logger.warn(
-            'Retention is shorter than the 14 days that SQS can keep a message. A late redelivery could be handled twice',
+            'SQS can keep a message for 14 days, but the retention period is shorter. A message that is redelivered late could be handled twice',
             { inboxDays, receiptsDays },
           );
         }

@@ -46,8 +46,8 @@ export function migrateFor(engine: AdminEngine): (options?: MigrateFunctionOptio
   return (options = {}) =>
     (event, context) =>
       invocation(context, async ({ deadline, telemetry: { logger } }) => {
-        if (isBatch(event)) throw wrongEvent(event, 'The migrate function', 'a request to migrate');
-        const request = defined(readInput('request to migrate', Request, event ?? {}));
+        if (isBatch(event)) throw wrongEvent(event, 'The migrate function', 'a migration request');
+        const request = defined(readInput('migration request', Request, event ?? {}));
         // Logins never come from the event: the right to invoke this function must not be a way into the database.
         const logins = readInput(
           'RELAYBOX_LOGINS',
@@ -78,7 +78,7 @@ async function createLogin(admin: Admin, login: v.InferOutput<typeof Login>, log
     secretArn === undefined ? { ...login, password: undefined } : await currentLogin(secretArn, login.user);
   if (user === undefined || iam === (secretArn !== undefined)) {
     throw new ConfigurationError(
-      'Each entry of RELAYBOX_LOGINS needs either secretArn, or user and "iam": true.',
+      'Each entry in RELAYBOX_LOGINS must have either a "secretArn", or a "user" with "iam": true.',
     );
   }
   const warnings = await admin.createLogin({ ...rights, user, password });
@@ -87,5 +87,5 @@ async function createLogin(admin: Admin, login: v.InferOutput<typeof Login>, log
       user,
       reason,
     });
-  logger.info('Set up a login', { user, for: login.for });
+  logger.info('A login was set up', { user, for: login.for });
 }

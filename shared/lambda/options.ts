@@ -22,10 +22,10 @@ export const common = {
   poolSize: whole(1, 1_000),
   onFailedKey: oneOf('block', 'skip'),
   consumer: text(0, 200),
-  messageType: v.pipe(text(1, 200), v.notValue(UNREADABLE_TYPE, 'a type that Relaybox does not reserve')),
+  messageType: v.pipe(text(1, 200), v.notValue(UNREADABLE_TYPE, 'a type that is not reserved by Relaybox')),
   messageTypes: v.pipe(
     v.array(text(1, 200), 'a list of message types'),
-    v.nonEmpty('a list of at least one type'),
+    v.nonEmpty('a list with at least one message type'),
   ),
   cloudEventIdentity: oneOf('source-and-id', 'id'),
 } as const;

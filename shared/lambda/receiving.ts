@@ -23,7 +23,7 @@ export function readOptions(options: ReadOptions, settings: Settings): ReadOptio
 }
 
 /**
- * Runs the start check, and returns the reason if the database is unavailable. An outage must get the same partial
+ * Runs the startup check, and returns the reason if the database is unavailable. An outage must get the same partial
  * response cold as warm. A wrong schema or setting needs a person, so it stays a function error.
  */
 export async function outageAtStart(check: () => Promise<void>): Promise<string | undefined> {

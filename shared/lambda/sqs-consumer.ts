@@ -90,7 +90,7 @@ export function sqsConsumerFor<Tx>(
 
     return (event, context) =>
       invocation(context, async ({ deadline, signal, telemetry }) => {
-        const records = recordsOf(event, 'sqsConsumer', 'records of an SQS queue', telemetry);
+        const records = recordsOf(event, 'sqsConsumer', 'records from an SQS queue', telemetry);
         const { settings, connections, parallelism, consumer, checked } = start(context);
         const harness = harnessOf(context);
         harness?.identify?.({ kind: 'sqsConsumer', consumer, messageTypes: options.messageTypes });

@@ -51,7 +51,7 @@ export function acknowledge({ strangers }: Trigger, who: string): Acknowledged {
   if (strangers === 0) return { batchItemFailures: [] };
   throw new ConfigurationError(
     `${who} was invoked with ${strangers} SQS ${strangers === 1 ? 'record that is not a wake' : 'records that are not wakes'}. ` +
-      'Trigger it from its wake queue only. To read messages from a queue, use an inbox or an sqsConsumer.',
+      'The only queue that should trigger this function is its wake queue. To read messages from a queue, use an inbox or an sqsConsumer.',
   );
 }
 

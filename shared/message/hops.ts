@@ -12,5 +12,5 @@ export function hopsOf(headers: Headers): number {
 export function loopReason(headers: Headers, maxHops: number = defaults.maxHops): string | null {
   const hops = hopsOf(headers);
   if (hops <= maxHops) return null;
-  return `This message follows a chain of ${hops} messages, which looks like a loop (limit ${maxHops})`;
+  return `This message seems to be in a loop: its hop count is ${hops}, but the limit is ${maxHops}`;
 }

@@ -34,13 +34,13 @@ export function newId(now: number = Date.now()): string {
  * await outbox.add(tx, { id: messageId('invoice', 4711, 'created'), … });
  */
 export function messageId(...parts: readonly (string | number)[]): string {
-  if (parts.length === 0) throw new MessageRefused('id', 'made of at least one part', 'made of none');
+  if (parts.length === 0) throw new MessageRefused('id', 'built from at least one part', 'empty');
   const hash = createHash('sha256').update('relaybox message id\n');
   for (const part of parts) {
     const text = String(part);
     // A lone surrogate or NaN would give many different keys the same id.
     if (!text.isWellFormed() || (typeof part === 'number' && !Number.isFinite(part))) {
-      throw new MessageRefused('id', 'made of finite numbers and well-formed text', `made of ${text}`);
+      throw new MessageRefused('id', 'built from finite numbers and well-formed text', `built from ${text}`);
     }
     hash.update(`${Buffer.byteLength(text)}:${text}`);
   }

@@ -81,7 +81,7 @@ function lossOf(holder: unknown, key: string, value: unknown): Loss | undefined 
       return Array.isArray(holder)
         ? {
             actual: typeof value === 'undefined' ? 'undefined' : `a ${typeof value}`,
-            limit: 'a value or null',
+            limit: 'a JSON value or null',
           }
         : undefined;
   }
@@ -145,7 +145,6 @@ function pathOf(holders: readonly unknown[], names: readonly string[]): string {
 
 function whyNot(error: unknown): string {
   if (error instanceof RangeError) return 'nested too deeply, or too long for one string';
-  if (error instanceof TypeError && /circular|cyclic/i.test(error.message))
-    return 'one that refers to itself';
-  return `one whose serialisation threw ${error instanceof Error ? error.name : typeof error}`;
+  if (error instanceof TypeError && /circular|cyclic/i.test(error.message)) return 'a circular structure';
+  return `a value whose serialisation threw ${error instanceof Error ? error.name : typeof error}`;
 }

@@ -71,7 +71,7 @@ function idOf(id: unknown): string {
 }
 
 function destinationOf(destination: unknown): string {
-  const limit = `1 to ${columns.destination} characters of A–Z a–z 0–9 . _ -`;
+  const limit = `1 to ${columns.destination} characters (A–Z a–z 0–9 . _ -)`;
   if (typeof destination !== 'string') throw new MessageRefused('destination', limit, kindOf(destination));
   if (destination.length > columns.destination) {
     throw new MessageRefused('destination', limit, `${destination.length} characters`);
@@ -85,7 +85,7 @@ function textOf(field: 'messageType' | 'correlationId' | 'partitionKey', text: u
   if (typeof text !== 'string') throw new MessageRefused(field, limit, kindOf(text));
   const length = characters(text);
   if (field === 'messageType' && text === UNREADABLE_TYPE) {
-    throw new MessageRefused(field, 'a name that Relaybox does not reserve', shown(text));
+    throw new MessageRefused(field, 'a name that is not reserved by Relaybox', shown(text));
   }
   if (length === 0 || length > columns[field]) throw new MessageRefused(field, limit, `${length} characters`);
   if (unsendable(text)) {
@@ -106,7 +106,7 @@ function headersOf(headers: unknown, added: Headers): Headers | null {
   if (headers !== undefined && headers !== null && !isPlain(headers)) {
     throw new MessageRefused(
       'headers',
-      'a plain object of strings, e.g. Object.fromEntries(headers)',
+      'a plain object with string values, e.g. Object.fromEntries(headers)',
       kindOf(headers),
     );
   }
@@ -126,20 +126,16 @@ function isPlain(value: unknown): value is object {
 function checkHeader(name: string, value: unknown): asserts value is string {
   const field = `headers.${name.toWellFormed().replaceAll('\0', '\uFFFD').slice(0, 100)}`;
   if (name === '')
-    throw new MessageRefused('headers', 'an object with non-empty names', 'one with an empty name');
+    throw new MessageRefused('headers', 'an object with no empty keys', 'one with an empty key');
   if (name.toLowerCase().startsWith(reservedPrefix)) {
-    throw new MessageRefused(field, `named without the prefix "${reservedPrefix}"`, 'a reserved name');
+    throw new MessageRefused(field, `a name that does not start with "${reservedPrefix}"`, 'a reserved name');
   }
   if (typeof value !== 'string') {
     throw new MessageRefused(field, 'a string (put other values in the payload)', kindOf(value));
   }
   // Headers travel as JSON, which can escape every other character; jsonb refuses these two even escaped.
   if (unstorable(name) || unstorable(value)) {
-    throw new MessageRefused(
-      field,
-      'text that PostgreSQL can store',
-      'text with a NUL or half of a surrogate pair',
-    );
+    throw new MessageRefused(field, 'text that PostgreSQL can store', 'text with a NUL or a lone surrogate');
   }
   // This one travels as an attribute of its own.
   if (name === 'traceparent' && (value === '' || value.length > 64 || unsendable(value))) {
@@ -162,7 +158,7 @@ function delayOf(message: NewMessage): number | null {
   if (partitionKey !== undefined && partitionKey !== null) {
     throw new MessageRefused(
       'delaySeconds',
-      'omitted when partitionKey is set (it would hold up the whole key)',
+      'omitted when partitionKey is set (a delay would hold up later messages with that key)',
       `${delaySeconds} with a partitionKey`,
     );
   }
@@ -171,7 +167,7 @@ function delayOf(message: NewMessage): number | null {
 
 function maxRetriesOf(maxRetries: unknown): number {
   if (maxRetries === undefined) return defaults.unlimitedRetries;
-  const limit = `a whole number, 0 to ${defaults.unlimitedRetries}`;
+  const limit = `a whole number from 0 to ${defaults.unlimitedRetries}`;
   if (typeof maxRetries !== 'number') throw new MessageRefused('maxRetries', limit, kindOf(maxRetries));
   if (!Number.isInteger(maxRetries) || maxRetries < 0 || maxRetries > defaults.unlimitedRetries) {
     throw new MessageRefused('maxRetries', limit, String(maxRetries));
@@ -186,20 +182,20 @@ function refuseUndeliverable(row: OutboxRow, known: DestinationLimits | undefine
     const limit = known?.maxBytes ?? transport.maxBytes;
     const bytes = transport.bytesOf(row);
     if (bytes <= limit) continue;
-    const whole = `with headers and envelope (${transport.name}'s limit)`;
+    const whole = `including headers and envelope (${transport.name}'s limit)`;
     throw new MessageRefused('payload', `at most ${limit} bytes ${whole}`, `${bytes} bytes`);
   }
   if (known?.type !== 'eventbridge') return;
   const type = row.messageType.length;
   if (type > eventBridgeDetailType) {
-    const limit = `at most ${eventBridgeDetailType} characters for an event bus (its detail-type)`;
+    const limit = `at most ${eventBridgeDetailType} characters (EventBridge's DetailType limit)`;
     throw new MessageRefused('messageType', limit, `${type} characters`);
   }
   const levels = nesting(row.payload);
   if (levels > eventBridgeNesting) {
     throw new MessageRefused(
       'payload',
-      `nested at most ${eventBridgeNesting} levels deep for an event bus`,
+      `nested at most ${eventBridgeNesting} levels deep for EventBridge`,
       `${levels} levels deep`,
     );
   }

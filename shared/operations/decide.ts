@@ -34,11 +34,13 @@ export function discard(store: Operations, request: RequestOf<'discard'>): Promi
     outbox: (lease, ids) => store.outbox.discard(lease, ids, note),
     inbox: (ids) => store.inbox.discard(ids, note),
     refusal(box, row) {
-      if (row.number('state') === 4) return 'It is already Discarded.';
-      if (row.number('state') === 2) return `It has already been ${done[box]}.`;
-      if (onlyFailed && row.number('state') !== 3) return 'It is no longer Failed.';
+      if (row.number('state') === 4) return 'The message has already been discarded.';
+      if (row.number('state') === 2) return `The message has already been ${done[box]}.`;
+      if (onlyFailed && row.number('state') !== 3) return 'The message is no longer Failed.';
       const worker = box === 'inbox' ? 'a handler' : 'another program';
-      return row.flag('running') ? `It is leased by ${worker}. Try again when the lease ends.` : undefined;
+      return row.flag('running')
+        ? `The message is leased by ${worker}. Try again when the lease ends.`
+        : undefined;
     },
   });
 }
@@ -64,7 +66,10 @@ export async function decide(
 }
 
 async function select(store: Operations, request: RequestOf<'requeue' | 'discard'>) {
-  demand(request.all !== (request.ids !== undefined), 'Pass either "ids", or "all" together with a lane.');
+  demand(
+    request.all !== (request.ids !== undefined),
+    'Either pass "ids", or pass "all" together with a lane.',
+  );
   if (request.ids) {
     demand(!isFiltered(request) && !request.after, 'You cannot combine ids with a lane or a filter.');
     return { ids: request.ids, boxes: ['outbox', 'inbox'] as const, next: null };
@@ -113,7 +118,7 @@ async function decideIn(
   // These rows changed between the read and the write. Read them again to explain why.
   const raced = wanted.map(idOf).filter((id) => !changed.has(id) && !refused.has(id));
   if (raced.length > 0) (await store[box].locate(raced)).forEach(allowed);
-  const otherwise = 'It is locked or has just changed. Check it and try again.';
+  const otherwise = 'The message is locked, or its state has just changed. Check the message and try again.';
   return rows
     .map(idOf)
     .map((id) => (changed.has(id) ? { id, box } : { id, reason: refused.get(id) ?? otherwise }));

@@ -36,7 +36,7 @@ export async function doctor(store: Operations, deployment: Deployment = {}): Pr
 
 function unknown(error: unknown, schemaBroken: boolean): Found {
   const todo = schemaBroken
-    ? 'Fix the schema finding first, then run the doctor again.'
+    ? 'Fix the schema problem first, then run the doctor again.'
     : 'Fix the cause above. To list missing grants, run "relaybox migrate --check".';
   return { severity: 'unknown', what: `This check could not run: ${errorText(error)}`, todo };
 }
@@ -61,7 +61,7 @@ async function ofRelays(store: Operations): Promise<readonly Found[]> {
     .map((row) =>
       warning(
         `The last successful cycle of ${row.text('worker')} was ${duration(row.number('age'))} ago.`,
-        'Check its logs and schedule. If you removed this relay, the warning clears after 30 days.',
+        "Check this relay's logs and schedule. If you removed the relay, the warning clears after 30 days.",
       ),
     );
 }
@@ -77,7 +77,7 @@ export async function health(
   const looks: Record<string, () => Promise<Result>> = {
     schema: async () => ({
       ok: true,
-      detail: `Version ${(await store.checkSchema()).version} is installed, and all grants are in place.`,
+      detail: `Schema version ${(await store.checkSchema()).version} is installed, and all grants are in place.`,
     }),
     flow: async () => flow(await status(store, deployment), request.oldestDueSeconds),
     cycle: () => cycle(store, request.staleSeconds),
@@ -108,6 +108,6 @@ async function cycle(store: Operations, limit: number): Promise<Result> {
   const [latest] = await store.workerAges('outbox-relay');
   if (latest === undefined) return { ok: false, detail: NO_RELAY };
   const age = latest.number('age');
-  const detail = `The last successful cycle (${latest.text('worker')}) was ${age} s ago. The limit is ${limit} s.`;
+  const detail = `The last successful cycle was ${age} s ago (worker ${latest.text('worker')}). The limit is ${limit} s.`;
   return { ok: age <= limit, detail };
 }

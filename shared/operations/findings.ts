@@ -35,7 +35,7 @@ export function crowded(row: Row): readonly Found[] {
 /** Reads `orphaned`. */
 export function orphans(rows: readonly Row[]): readonly Found[] {
   const count = rows.filter((row) => row.flag('orphaned')).length;
-  const what = `${plural(count, 'outbox key has', 'outbox keys have')} parked messages with nothing ahead of them. This can be a false alarm while a key is being published.`;
+  const what = `${plural(count, 'outbox key has', 'outbox keys have')} parked messages with no earlier message to wait for. This can be a false alarm while a key's messages are being published.`;
   return count > 0 ? [warning(what, REPAIRED)] : [];
 }
 
@@ -43,7 +43,7 @@ export function orphans(rows: readonly Row[]): readonly Found[] {
 export function stranded(row: Row | undefined): readonly Found[] {
   return counted(row, (count) =>
     problem(
-      `Handlers cannot find ${plural(count, 'keyed inbox message')}, because the row for the partition key is missing.`,
+      `Handlers cannot find ${plural(count, 'inbox message')} whose partition key is missing its row.`,
       REPAIRED,
     ),
   );
@@ -52,7 +52,7 @@ export function stranded(row: Row | undefined): readonly Found[] {
 /** Reads `claimed` and `published`: outbox rows with a value in `column`, which Relaybox never sets. */
 export function foreignWorkers(row: Row | undefined, column: string): readonly Found[] {
   const [claimed, published] = [row?.number('claimed') ?? 0, row?.number('published') ?? 0];
-  const what = `Another program's outbox worker is using this table. Judging by ${column}, it holds ${plural(claimed, 'row')} now and published ${amount(published)} in the last hour.`;
+  const what = `Another program's outbox worker is using this table. The ${column} column shows that this worker currently holds ${plural(claimed, 'row')} and has published ${amount(published)} in the last hour.`;
   const todo =
     'Turn that worker off: running two workers causes duplicates and out-of-order delivery. The other program can keep inserting messages.';
   return claimed + published > 0 ? [problem(what, todo)] : [];

@@ -24,9 +24,9 @@ export function ofLanes({ lanes, more }: StatusResponse): readonly Found[] {
     );
     found.push({
       severity: rest.some(isUnhandled) ? 'problem' : 'warning',
-      what: `No handler has ever polled for ${plural({ count: rest.length, more }, 'more type')}, with ${plural(messages, 'message')}.`,
+      what: `No handler has ever polled for ${plural({ count: rest.length, more }, 'other type')} (${plural(messages, 'message')} in total).`,
       ...next(
-        'Find out who is sending them. Discard what you do not need, and limit the types that ingest accepts.',
+        'Find out who is sending these messages. Discard any that you do not need, and limit the types that ingest accepts.',
         { kind: 'list', box: 'inbox', state: 'pending', unhandled: true },
       ),
     });
@@ -34,8 +34,8 @@ export function ofLanes({ lanes, more }: StatusResponse): readonly Found[] {
   if (more) {
     found.push({
       severity: 'warning',
-      what: 'There are too many lanes to check them all. Configured, active and paused lanes were checked first, followed by those with the oldest messages.',
-      todo: 'Discard the messages in any lanes that you do not need.',
+      what: 'There are too many lanes to check them all. Lanes that are configured, active or paused were checked first, followed by the lanes with the oldest messages.',
+      todo: 'If you do not need a lane, discard its messages.',
     });
   }
   return found;
@@ -80,7 +80,7 @@ function ofLane(status: LaneStatus): readonly Found[] {
       severity: 'problem',
       what: `onFailed did not complete for ${plural(onFailedMissed, 'Failed message')} in ${name}.`,
       ...next(
-        'Fix onFailed and requeue the messages, or compensate manually and discard them.',
+        'Fix onFailed and requeue the messages, or compensate manually and discard the messages.',
         see('failed'),
       ),
     },
@@ -88,27 +88,30 @@ function ofLane(status: LaneStatus): readonly Found[] {
       severity: 'problem',
       what: `${name} has ${plural(due, 'due message')}, and no handler has ${silence}.`,
       ...next(
-        'Deploy a handler, find out why it is not being invoked, or discard the messages.',
+        'If this type has a handler, find out why it is not being invoked. Otherwise, deploy a handler or discard the messages.',
         see('pending'),
       ),
     },
     late &&
       !isUnhandled(status) && {
         severity: 'problem',
-        what: `${name} has ${plural(due, 'due message')}, and the oldest has waited ${duration(status.oldestDueSeconds)}.`,
-        ...next(`Check the ${worker}'s logs, and look for errors and throttling.`, see('due')),
+        what: `${name} has ${plural(due, 'due message')}, and the oldest has been waiting for ${duration(status.oldestDueSeconds)}.`,
+        ...next(
+          `Check the ${worker}'s logs for errors, and check whether it is being throttled.`,
+          see('due'),
+        ),
       },
     isUnserved(status) && {
       severity: 'problem',
       what: `${name} is an unknown destination: it has ${plural(due, 'due message')}, and no running relay is configured for it.`,
       ...next(
-        "Add it to a relay's destinations, or find out why that relay is not running. If the name is a typo, discard the messages.",
+        "Add the destination to a relay's configuration, or find out why the relay that should serve it is not running. If the destination name is misspelt, discard the messages.",
         see('pending'),
       ),
     },
     expiredLeases.count > 0 && {
       severity: 'warning',
-      what: `${plural(expiredLeases, 'lease')} in ${name} expired: a ${worker} was killed or frozen.`,
+      what: `${plural(expiredLeases, 'lease')} in ${name} expired because a ${worker} was killed or frozen.`,
       ...next(
         `The next ${worker} will take over. If this keeps happening, check the function's timeout and memory.`,
         see('due'),
@@ -144,9 +147,9 @@ export async function ofAlikeFailures(
         busiest.length > SAMPLE.lanes || busiest.some((lane) => lane[state].count > SAMPLE.rows);
       found.push({
         severity: 'warning',
-        what: `${sampled ? 'Many' : amount(group.count)} messages in ${oneLine(group.lanes.map(laneLabel).join(', '), 200)} ${state === 'failed' ? 'failed' : 'are retrying'} for the same reason: ${oneLine(group.pattern, 300)}`,
+        what: `${sampled ? 'Many' : amount(group.count)} messages in ${oneLine(group.lanes.map(laneLabel).join(', '), 200)} ${state === 'failed' ? 'failed' : 'are being retried'} for the same reason: ${oneLine(group.pattern, 300)}`,
         ...(state === 'failed'
-          ? next('Fix that cause, then requeue the whole group.', { kind: 'groups', box })
+          ? next('Fix the cause, then requeue the whole group.', { kind: 'groups', box })
           : next('Pause the lane to stop the retries, then fix the cause.', { kind: 'list', box, state })),
       });
     }

@@ -100,7 +100,7 @@ async function discardOld(store: Operations, options: MaintainOptions, deadline:
         ids: old.map((row) => row.text('id')),
         state: 'failed',
         by: 'retention',
-        reason: `Failed for more than ${plural(days, 'day')}`,
+        reason: `In the Failed state for more than ${plural(days, 'day')}`,
         waitSeconds: 0,
       };
       const answer = await operate(store, request, { logger: options.telemetry.logger });

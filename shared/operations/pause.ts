@@ -13,7 +13,7 @@ export async function pause(
   const lane = namedLane(request);
   demand(
     request.force || deployment.isConfigured?.(lane) || !(await isDirect(store, lane)),
-    'This consumer is an sqsConsumer, and no inbox handler serves this type, so the pause would have no effect. To stop an sqsConsumer, disable its event source mapping. To pause a handler that is not deployed yet, use --force.',
+    'This consumer is an sqsConsumer, and no inbox handler serves this type, so pausing would have no effect. To stop an sqsConsumer, disable its event source mapping. To pause a handler that is not deployed yet, use --force.',
   );
   const [row] = await store.pause(lane, request);
   const [since, until] = [row?.text('since') ?? '', row?.textOrNull('until') ?? null];

@@ -19,7 +19,7 @@ export async function purge(
   const olderThanDays = request.olderThanDays ?? retention;
   demand(
     from === 'outbox' || olderThanDays >= retention || dryRun || request.allowDuplicates,
-    `The ${from} retention is ${retention} days, because queues can redeliver a message long after it was handled. If you remove newer rows, a redelivered message could be handled twice. Use --allow-duplicates to purge anyway.`,
+    `The ${from} retention period is ${retention} days, because queues can redeliver a message long after it was handled. If you remove rows before that period ends, a redelivered message could be handled twice. Use --allow-duplicates to purge anyway.`,
   );
   const found = dryRun ? await purges.count(from, olderThanDays) : 0;
   const removed = dryRun

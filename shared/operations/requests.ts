@@ -12,7 +12,8 @@ export class RequestRefused extends RelayboxError {
 }
 
 // PostgreSQL can't store NUL in text.
-const string = (max: number, min = 1) => v.pipe(text(min, max), v.excludes('\0', 'a string without NUL'));
+const string = (max: number, min = 1) =>
+  v.pipe(text(min, max), v.excludes('\0', 'a string with no NUL characters'));
 const uuid = v.pipe(v.string('a UUID'), v.check(isUuid, 'a UUID'), v.toLowerCase());
 const ids = v.pipe(
   v.array(uuid, 'a list of UUIDs'),
@@ -27,7 +28,7 @@ const page = (size: number) => ({ limit: v.optional(whole(1, 1000), size), after
 const signed = { by: string(200), reason: string(1000) };
 const by = v.optional(signed.by);
 const order = oneOf('newest', 'oldest', 'id');
-const TIME = 'an ISO 8601 time with a zone, or a number of seconds ago';
+const TIME = 'an ISO 8601 timestamp with a time zone, or an age in seconds';
 const time = v.union([v.pipe(v.string(), v.isoTimestamp(TIME)), whole(0, 2_000_000_000)], TIME);
 const filter = {
   ...lane,
@@ -45,7 +46,7 @@ const filter = {
     unhandled: flag,
   }),
 };
-const group = v.optional(v.pipe(v.string(), v.regex(/^[\da-f]{16}$/, 'the id of a group')));
+const group = v.optional(v.pipe(v.string(), v.regex(/^[\da-f]{16}$/, 'a group id')));
 const payload = v.pipe(
   v.unknown(),
   // Wrapped, so that an error never quotes it.
@@ -53,7 +54,7 @@ const payload = v.pipe(
   v.check(
     ({ value }) =>
       typeof value === 'string' && value !== '' && !unstorable(value) && Buffer.byteLength(value) <= 2 ** 20,
-    'text of 1 byte to 1 MiB, without NUL',
+    'non-empty text of at most 1 MiB, with no NUL characters',
   ),
   v.transform(({ value }) => String(value)),
 );
@@ -121,7 +122,7 @@ export function recordsAuthor(command: Command): boolean {
 
 const envelope = v.looseObject(
   { command: oneOf(...(Object.keys(requests) as Command[])) },
-  'an object with a command',
+  'an object with a "command" field',
 );
 
 /**
@@ -160,7 +161,7 @@ export function namedBox({ box, destination, messageType, consumer, source, unha
   demand(named, 'Specify a box (outbox or inbox), a destination or a message type.');
   demand(
     named === 'inbox' ? !destination : !inboxOnly,
-    'Destinations belong to the outbox. Consumers, sources and handlers belong to the inbox.',
+    'Destinations apply only to the outbox. Consumers, sources and handlers apply only to the inbox.',
   );
   return named;
 }

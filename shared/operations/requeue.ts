@@ -14,12 +14,14 @@ export async function requeue(
   deployment: Deployment,
 ): Promise<DecisionResponse> {
   const days = Math.min(retentionDays('inbox', deployment), deployment.receiptsDays ?? Infinity);
-  const tooOld = `It is older than the inbox's ${days}-day retention period. If an earlier attempt did arrive, the receiver would handle it twice. Use --allow-duplicates to requeue it anyway.`;
+  const tooOld = `The message is older than the inbox's ${days}-day retention period. If an earlier attempt delivered the message, the receiver would handle it twice. Use --allow-duplicates to requeue it anyway.`;
   const refusal: Decision['refusal'] = (box, row) => {
     const state = row.number('state');
-    if (state === 4) return 'It is Discarded, which is final. Send a new message if you still need it.';
-    if (state === 2) return `It has already been ${done[box]}.`;
-    if (state !== 3) return `It is not Failed. It will be ${done[box]} without being requeued.`;
+    if (state === 4)
+      return 'The message has been discarded and cannot be requeued. If you still need it, send it again as a new message.';
+    if (state === 2) return `The message has already been ${done[box]}.`;
+    if (state !== 3)
+      return `The message is not Failed. It will be ${done[box]} anyway, so you do not need to requeue it.`;
     return box === 'outbox' && !request.allowDuplicates && (row.numberOrNull('age') ?? 0) > days * 86_400
       ? tooOld
       : undefined;

@@ -94,9 +94,9 @@ function situation(box: Box, row: Row): string {
   if (place === 'processed') return inbox ? 'handled' : 'published';
   if (place === 'discarded') return place;
   if (place === 'failed') {
-    return `${row.flag('blocks_key') ? 'blocks its key' : 'stays'} until you requeue or discard it${onFailed ? '; its onFailed did not complete' : ''}`;
+    return `${row.flag('blocks_key') ? 'blocks its key' : 'kept'} until you requeue or discard it${onFailed ? '; onFailed did not complete' : ''}`;
   }
-  if (place === 'leased') return inbox ? 'with a handler' : 'claimed by another program';
+  if (place === 'leased') return inbox ? 'claimed by a handler' : 'claimed by another program';
   if (place === 'parked') {
     if (row.flag('stranded')) return 'stranded until maintenance repairs its key';
     return `parked behind ${row.flag('blocked') ? 'a Failed' : 'an earlier'} message with the same key`;
@@ -104,10 +104,10 @@ function situation(box: Box, row: Row): string {
   if (onFailed) return 'out of attempts, waiting for onFailed';
   if (place === 'waiting') return 'waiting for its next attempt';
   if (row.flag('paused'))
-    return `due, but its ${lane} is paused by ${row.textOrNull('paused_by') ?? 'an operator'}`;
+    return `due, but its ${lane} was paused by ${row.textOrNull('paused_by') ?? 'an operator'}`;
   if (row.flag('unavailable')) return `due, but its ${lane} is unavailable`;
   if (row.flag('leased'))
-    return inbox ? 'next in line, but its key is still leased' : 'due, in a bucket that a relay holds';
+    return inbox ? 'next in line, but its key is still leased' : 'due, in a bucket that is leased by a relay';
   return row.flag('unclaimed') ? 'due, but no handler has ever polled for this type' : 'due';
 }
 

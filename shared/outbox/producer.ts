@@ -117,7 +117,7 @@ export function createOutbox<Tx, Messages extends Catalogue = Catalogue>(
 /** The error for the one mistake that an outbox exists to prevent. */
 export function noTransaction(): ConfigurationError {
   return new ConfigurationError(
-    'outbox.add was given a connection without a transaction, so nothing was added. Call it between BEGIN and COMMIT, on the same connection as your writes',
+    'outbox.add was given a connection with no open transaction, so nothing was added. Call outbox.add between BEGIN and COMMIT, on the same connection as your writes',
   );
 }
 
@@ -176,7 +176,7 @@ function refuseOneIdForTwo(rows: readonly OutboxRow[]): void {
     if (first !== destination) {
       throw new MessageRefused(
         'id',
-        'different for each destination (put the destination into messageId())',
+        'different for each destination (pass the destination to messageId() too)',
         `${id} for both ${first} and ${destination}`,
       );
     }

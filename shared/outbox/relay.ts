@@ -91,7 +91,7 @@ class Relay {
       for (const destination of unknown) this.#unknown.add(destination);
       telemetry.count('SkippedDestinations', unknown.length);
       telemetry.logger.warn(
-        'Messages are due for destinations that this relay is not configured for. They are left for other relays',
+        'Some destinations have due messages but are not configured on this relay. The messages are left for other relays',
         { destinations: unknown.slice(0, 10) },
       );
     }
@@ -238,7 +238,11 @@ async function applyKeyPolicy(lane: Lane): Promise<void> {
     while (callLimit(lane)) {
       const changed = await store.applyKeyPolicy(lease, settleOptions);
       if (changed === 0) return;
-      telemetry.logger.info('Applied onFailedKey to Failed messages', { destination, onFailedKey, changed });
+      telemetry.logger.info('Applied the onFailedKey setting to Failed messages', {
+        destination,
+        onFailedKey,
+        changed,
+      });
     }
   } finally {
     await store.release(lease);

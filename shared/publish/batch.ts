@@ -39,7 +39,7 @@ export class BatchPublisher implements Publisher<SqsEnvelope> {
     // AWS requires this suffix for FIFO and forbids it otherwise. A wrong setting would fail every message.
     if (target.fifo !== target.subject.endsWith('.fifo')) {
       throw new ConfigurationError(
-        `${target.subject} is configured as ${target.fifo ? '' : 'not '}FIFO, but its name says otherwise. Correct \`fifo\` or omit it.`,
+        `${target.subject} is configured as ${target.fifo ? '' : 'non-'}FIFO, but that does not match its name (FIFO names end in ".fifo"). Correct or omit the \`fifo\` option.`,
       );
     }
     this.#target = target;
@@ -84,7 +84,7 @@ export function assertFits(
   const bytes = entries.reduce((sum, entry) => sum + entry.bytes, 0);
   if (entries.length >= 1 && entries.length <= limits.entries && bytes <= limits.callBytes) return;
   throw new RangeError(
-    `An ${broker} call takes 1 to ${limits.entries} messages of ${limits.callBytes} bytes in total, not ${entries.length} of ${bytes}`,
+    `An ${broker} call takes 1 to ${limits.entries} messages totalling at most ${limits.callBytes} bytes, but this call has ${entries.length} (${bytes} bytes)`,
   );
 }
 

@@ -115,7 +115,7 @@ export class EventBridgePublisher implements Publisher<EventBridgeEnvelope> {
     this.#verified = Deadline.in(VERIFIED_FOR_MS);
   }
 
-  /** Only an event id means that the bus has the event, whatever the call's status. */
+  /** Only an event id means that the bus has the event, regardless of the call's status. */
   #outcome(result: PutEventsResultEntry | undefined): SendOutcome {
     if (result?.EventId) return { kind: 'published' };
     if (result?.ErrorCode) {
@@ -143,10 +143,11 @@ function deniedByOtherAccount(error: unknown, bus: string): boolean {
 }
 
 function checkedSource(source: string | undefined): string {
-  if (!source) throw new ConfigurationError('RELAYBOX_SOURCE must be set: EventBridge needs a source');
+  if (!source)
+    throw new ConfigurationError('RELAYBOX_SOURCE must be set, because EventBridge requires a source');
   if ([...source].length > SOURCE_CHARACTERS || source.startsWith('aws.')) {
     throw new ConfigurationError(
-      `RELAYBOX_SOURCE must have at most ${SOURCE_CHARACTERS} characters and not begin with "aws.", which EventBridge reserves for AWS`,
+      `RELAYBOX_SOURCE must be at most ${SOURCE_CHARACTERS} characters long and must not begin with "aws.", a prefix that EventBridge reserves for AWS`,
     );
   }
   return source;

@@ -14,7 +14,7 @@ const FAILURE_KINDS: readonly unknown[] = ['unavailable', 'failed', 'rejected', 
 
 /**
  * A publisher as the relay uses it. Publishers may be user code, so nothing here throws or overruns its limit.
- * Whatever breaks the `Publisher` interface is reported once and becomes a `failed` outcome.
+ * A breach of the `Publisher` interface is reported once and becomes a `failed` outcome.
  */
 export class GuardedPublisher {
   readonly #publisher: Publisher;
@@ -37,7 +37,7 @@ export class GuardedPublisher {
   /** Returns why the destination can't be used, or undefined if it can. */
   async verify(limit: CallLimit, refresh: boolean): Promise<Failure | undefined> {
     if (!(this.limits?.entries >= 1 && this.limits.callBytes >= 1)) {
-      return this.#breach('limits needs positive entries and callBytes');
+      return this.#breach('limits must have positive values for entries and callBytes');
     }
     return this.#call(limit, async (signal) => {
       await this.#publisher.verify?.({ signal, refresh });
@@ -101,7 +101,7 @@ export class GuardedPublisher {
 
   #checked(method: string, failure: Failure): Failure {
     if (!FAILURE_KINDS.includes(failure?.kind))
-      return this.#breach(`${method} returned an unknown kind`, String(failure?.kind));
+      return this.#breach(`${method} returned an unknown value for "kind"`, String(failure?.kind));
     return { ...failure, reason: errorText(failure.reason || 'The publisher gave no reason') };
   }
 

@@ -196,7 +196,7 @@ export class TestRelaybox<Messages extends Catalogue = Catalogue> {
     const stored = await find();
     if (!stored)
       throw new ConfigurationError(
-        `The inbox could not store this ${message.messageType}. Check its id, key and headers`,
+        `The inbox could not store this ${message.messageType} message. Check its id, key and headers`,
       );
     if (message.attempt > 1) await this.#tables.setAttempt(consumer, message);
     return async () => (await find()) ?? stored;
@@ -250,6 +250,6 @@ function refuseSharedName(targets: readonly Target[], { messageType }: Message):
   if (new Set(targets.map(({ kind, consumer }) => `${kind} ${consumer}`)).size === new Set(targets).size)
     return;
   throw new ConfigurationError(
-    `Two functions receive ${messageType} under the same consumer name. Give each its own name, as in { handler, consumer: 'email' }`,
+    `Two functions receive ${messageType} under the same consumer name. Give each function its own consumer name, as in { handler, consumer: 'email' }`,
   );
 }

@@ -21,12 +21,12 @@ export function requireEnterable(folders: readonly string[]): void {
     const closed = pathTo(folder).find((each) => existsSync(each) && !mayEnter(each, user));
     if (closed === undefined) continue;
     const mode = (statSync(closed).mode & 0o777).toString(8);
-    const where = closed === folder ? '' : ` on the way to ${folder}`;
+    const where = closed === folder ? '' : `, a parent folder of ${folder}`;
     throw new ConfigurationError(
       [
-        `When started as root, the server runs as the user "${serverUser}", who cannot access ${closed} (mode ${mode})${where}`,
+        `When started as root, the server runs as the user "${serverUser}", which cannot access ${closed} (mode ${mode})${where}`,
         `  - Allow access: chmod o+x ${closed}`,
-        '  - Or use a folder that all users can access, or do not run as root.',
+        '  - Alternatively, use a folder that all users can access, or do not run as root.',
       ].join('\n'),
     );
   }

@@ -33,7 +33,9 @@ export function testTools<Messages extends Catalogue = Catalogue, Tx = never>({
     new Set(rows.filter((row) => !stored.has(row.id) && stored.set(row.id, row)).map(({ id }) => id));
   const outbox = createOutbox<null>({ insert }, { messages });
   const query = () =>
-    Promise.reject(new ConfigurationError('testTools has no database. Pass a tx, or use testRelaybox()'));
+    Promise.reject(
+      new ConfigurationError('testTools has no database. Pass the tx option, or use testRelaybox()'),
+    );
   return {
     tx: tx ?? ({ query } as Tx),
     outbox: { add: (given: NewMessage) => outbox.add(null, given) } as unknown as BoundOutbox<Messages>,

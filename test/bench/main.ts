@@ -36,7 +36,7 @@ try {
 const report: Report = {
   goals: run.goals,
   plots: run.plots,
-  setup: `A ${mode} run on ${availableParallelism()} cores, with PostgreSQL ${server.version} and Node.js ${process.versions.node}`,
+  setup: `These results are from a ${mode} run on ${availableParallelism()} cores, with PostgreSQL ${server.version} and Node.js ${process.versions.node}`,
   seconds: Math.round(process.uptime()),
 };
 process.stdout.write(`${JSON.stringify(report)}\n`);

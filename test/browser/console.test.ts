@@ -40,7 +40,7 @@ it('a second tab does not discard what the first has just requeued', async () =>
   await button(second, 'Discard 1 message').click();
   await see(second, /Discarded \d/);
   expect((await outboxRow(id)).state).toBe(0);
-  await see(second, '1 left unchanged: It is no longer Failed.');
+  await see(second, '1 left unchanged: The message is no longer Failed.');
 });
 
 it('says when the database goes away, keeps what you typed, and recovers', async () => {

@@ -128,8 +128,8 @@ describe.concurrent('the demo: a bad day loses nothing and does nothing twice', 
     const run = await demo(['--orders', '20', '--outage', '1'], sharedServer());
     expect(run.code, `${run.stdout}${run.stderr}`).toBe(0);
     expect(run.stdout).toMatch(/a cursed vase, after 3 attempts: .*no invoice can be written/);
-    expect(run.stdout).toMatch(/a bomb, after \d attempts: .*lease ran out/);
-    expect(run.stdout).toContain('✔ Every order has its invoice and its email once');
+    expect(run.stdout).toMatch(/a bomb, after \d attempts: .*the lease expired/);
+    expect(run.stdout).toContain('✔ Every order has exactly one invoice and one email');
   });
 });
 

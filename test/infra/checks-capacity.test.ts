@@ -19,8 +19,8 @@ describe('the connection budget', () => {
     });
     expect(messageOf(facts, 'connections', 'App/Database')).toMatchInlineSnapshot(`
       "  FAIL connections · App/Database
-          The functions open up to 76 connections (App/Relaybox/Relay: 3 × 2 = 6; App/Relaybox/Ingest: 10 × 2 = 20; App/Relaybox/OrderPlaced: 1 × 5 = 5; App/Relaybox/Emails: 1 × 5 = 5; other applications: 40). That is more than 67, which is 80% of the database's limit of 84.
-          Fix: start with App/Relaybox/Ingest: lower maxConcurrency. Or use a database that allows 95 connections. If many instances are mostly idle, use an RDS Proxy (Database.fromProxy)."
+          The functions and other applications may open up to 76 connections (App/Relaybox/Relay: 3 × 2 = 6; App/Relaybox/Ingest: 10 × 2 = 20; App/Relaybox/OrderPlaced: 1 × 5 = 5; App/Relaybox/Emails: 1 × 5 = 5; other applications: 40). That is more than 67, which is 80% of the database's limit of 84.
+          Fix: start with App/Relaybox/Ingest: lower maxConcurrency. Alternatively, use a database that allows 95 connections. If many function instances are idle most of the time, use an RDS Proxy (Database.fromProxy)."
     `);
   });
 
@@ -61,8 +61,8 @@ describe('the connection budget', () => {
     const facts = healthy({ database: { ...database, maxConnections: undefined } });
     expect(messageOf(facts, 'connections', 'App/Database')).toMatchInlineSnapshot(`
       "  UNKNOWN connections · App/Database
-          Could not determine the database's connection limit. It must be at least 32. The functions open up to 25 connections (App/Relaybox/Relay: 3 × 2 = 6; App/Relaybox/Ingest: 2 × 2 = 4; App/Relaybox/OrderPlaced: 1 × 5 = 5; App/Relaybox/Emails: 2 × 5 = 10).
-          Fix: set Database.from…(…, { maxConnections })."
+          Could not determine the database's connection limit, which must be at least 32. The functions may open up to 25 connections (App/Relaybox/Relay: 3 × 2 = 6; App/Relaybox/Ingest: 2 × 2 = 4; App/Relaybox/OrderPlaced: 1 × 5 = 5; App/Relaybox/Emails: 2 × 5 = 10).
+          Fix: call Database.from…(…, { maxConnections })."
     `);
   });
 
@@ -71,10 +71,10 @@ describe('the connection budget', () => {
     const facts = healthy({ functions: [relay, producer] });
     expect(messageOf(facts, 'connections', 'App/PlaceOrder')).toMatchInlineSnapshot(`
       "  UNKNOWN connections · App/PlaceOrder
-          Could not determine the function's concurrency, so the connection budget excludes this function.
-          Fix: set relaybox.grantProduce(fn, { maxConcurrency, connections })."
+          Could not determine the function's concurrency, so this check does not count its connections.
+          Fix: call relaybox.grantProduce(fn, { maxConcurrency, connections })."
     `);
-    expect(findingOf(facts, 'connections', 'App/Database').message).toContain('that could be counted');
+    expect(findingOf(facts, 'connections', 'App/Database').message).toContain('The functions counted here');
   });
 
   test('counts a producer with a declared limit', () => {
@@ -93,7 +93,7 @@ describe('throttling does not use up receives', () => {
     });
     expect(messageOf(facts, 'receive-count', 'App/Incoming')).toMatchInlineSnapshot(`
       "  FAIL receive-count · App/Incoming
-          maxReceiveCount is 3, less than 5. Throttled deliveries increase the receive count, so a burst moves healthy messages to App/IncomingDead.
+          maxReceiveCount is 3, less than 5. Throttled deliveries increase the receive count, so a burst of traffic moves healthy messages to App/IncomingDead.
           Fix: set maxReceiveCount: 5 or more."
     `);
   });
@@ -121,8 +121,8 @@ describe('reserved concurrency', () => {
     });
     expect(messageOf(facts, 'reserved-concurrency', ingest)).toMatchInlineSnapshot(`
       "  FAIL reserved-concurrency · App/Relaybox/Ingest
-          The function reserves 5 instances, but its event sources ask for 10. Throttled deliveries increase the receive count.
-          Fix: reserve at least 10, lower maxConcurrency (the minimum is 2), or remove the reservation."
+          The function reserves 5 instances, but its event sources can request up to 10. Throttled deliveries increase the receive count.
+          Fix: reserve at least 10 instances, lower maxConcurrency (the minimum is 2), or remove the reservation."
     `);
   });
 

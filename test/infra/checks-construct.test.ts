@@ -95,7 +95,7 @@ describe('each check fails the synth through the construct', () => {
     const vpc = isolated(parts);
     relayboxIn(parts, { vpc: vpc as ec2.IVpc });
     const said = synthProblems(parts);
-    expect(said).toContain('SQS (to wake functions and to send to queues) cannot be reached');
+    expect(said).toContain('SQS (needed to wake functions and to send messages to queues) cannot be reached');
     expect(said).toContain('Secrets Manager');
     expect(said).not.toContain('EventBridge (');
   });
@@ -219,6 +219,6 @@ describe('each check fails the synth through the construct', () => {
       retryAttempts: 2,
     });
     relayboxIn(parts).addHandler('OrderPlaced', { messageType: 'order.placed', function: fn });
-    expect(synthProblems(parts)).toContain('Lambda retries App/Own 2 times');
+    expect(synthProblems(parts)).toContain('Lambda retries App/Own up to 2 times');
   });
 });

@@ -13,8 +13,8 @@ describe('receipt retention', () => {
       messageOf(healthy({ receiptRetentionDays: 22 }), 'receipt-retention', consumer.id),
     ).toMatchInlineSnapshot(`
       "  FAIL receipt-retention · App/Relaybox/Emails
-          Receipts are kept for 22 days, but a copy can arrive after 4 days in App/Emails + 14 days in App/IncomingDead + 4 days after a redrive = 22 days. That message would be handled twice.
-          Fix: set maintenance: { receiptRetention: Duration.days(23) }, or shorten the queues' retention."
+          Receipts are kept for 22 days, but a duplicate can arrive after 4 days in App/Emails + 14 days in App/IncomingDead + 4 days after a redrive = 22 days. The message would then be handled twice.
+          Fix: set maintenance: { receiptRetention: Duration.days(23) }, or shorten the queues' retention periods."
     `);
   });
 
@@ -50,7 +50,7 @@ describe('partial batch responses', () => {
     const facts = healthy({ eventSources: [consumed({ reportsFailures: false })] });
     expect(messageOf(facts, 'batch-failures', consumer.id)).toMatchInlineSnapshot(`
       "  FAIL batch-failures · App/Relaybox/Emails
-          The event source for App/Emails ignores partial batch responses. Records that sqsConsumer or createIngest reports as failed are deleted.
+          The event source for App/Emails ignores partial batch responses. When sqsConsumer or createIngest reports a record as failed, Lambda still deletes the record.
           Fix: set reportBatchItemFailures: true on the SqsEventSource, or use relaybox.addConsumer."
     `);
   });
@@ -98,7 +98,7 @@ describe('two functions on one queue', () => {
     expect(messageOf(facts, 'handlers', 'App/Incoming')).toMatchInlineSnapshot(`
       "  FAIL handlers · App/Incoming
           2 functions read this queue: App/Relaybox/Ingest, App/Relaybox/Emails. Each message reaches only one of them.
-          Fix: give each its own queue, fed by the same rule or topic."
+          Fix: give each function its own queue, fed by the same rule or topic."
     `);
   });
 });
@@ -113,8 +113,8 @@ describe('two consumers', () => {
     });
     expect(messageOf(facts, 'handlers', 'the default consumer')).toMatchInlineSnapshot(`
       "  WARNING handlers · the default consumer
-          2 functions share this consumer name: App/A, App/B. If two of them receive the same message, the second skips it as a duplicate.
-          Fix: give each its own consumer in addConsumer."
+          2 functions share this consumer name: App/A, App/B. If two of these functions receive the same message, the second skips it as a duplicate.
+          Fix: give each function its own consumer name in addConsumer."
     `);
   });
 

@@ -8,7 +8,7 @@ describe('a lease outlasts its worker', () => {
     const facts = healthy({ functions: [{ ...handler, timeoutSeconds: 60, lease }] });
     expect(messageOf(facts, 'lease', handler.id)).toMatchInlineSnapshot(`
       "  FAIL lease · App/Relaybox/OrderPlaced
-          The lease on a message is 62 s, shorter than the function's timeout of 60 s + a margin of 10 s = 70 s.
+          The lease on a message is 62 s, but it must be at least 70 s: the function's timeout of 60 s plus a margin of 10 s.
           Fix: set RELAYBOX_LEASE_MARGIN_SECONDS to at least 10, or RELAYBOX_MESSAGE_LEASE_SECONDS to at least 70."
     `);
   });
@@ -24,8 +24,8 @@ describe('a lease outlasts its worker', () => {
     const facts = healthy({ functions: [{ ...relay, lease: { kind: 'extended', seconds: 15 } }] });
     expect(messageOf(facts, 'lease', relay.id)).toMatchInlineSnapshot(`
       "  FAIL lease · App/Relaybox/Relay
-          The lease on a bucket is 15 s, shorter than one round of publishing (16 s) + a margin of 10 s = 26 s.
-          Fix: set relay: { lease: Duration.seconds(26) } or more."
+          The lease on a bucket is 15 s, but it must be at least 26 s: one round of publishing (16 s) plus a margin of 10 s.
+          Fix: set relay: { lease: Duration.seconds(26) } or longer."
     `);
   });
 
@@ -42,7 +42,7 @@ describe('visibility is six times the timeout', () => {
     });
     expect(messageOf(facts, 'visibility', 'App/Incoming')).toMatchInlineSnapshot(`
       "  FAIL visibility · App/Incoming
-          The visibility timeout is 300 s, shorter than 6 × the timeout of App/Relaybox/Ingest (60 s) + the batching window (5 s) = 365 s. SQS may redeliver a batch that is still in progress.
+          The visibility timeout is 300 s, shorter than 6 × the timeout of App/Relaybox/Ingest (60 s) + the batching window (5 s) = 365 s. SQS may redeliver a batch that is still being processed.
           Fix: set visibilityTimeout: Duration.seconds(365) on the queue, or lower the function's timeout to Duration.seconds(49)."
     `);
   });
@@ -79,8 +79,8 @@ describe('inbox retention', () => {
     const facts = healthy({ inboxes: [inbox({ retentionDays: 22 })] });
     expect(messageOf(facts, 'inbox-retention', 'inbox of payments')).toMatchInlineSnapshot(`
       "  FAIL inbox-retention · inbox of payments
-          Inbox rows are kept for 22 days, but a copy can arrive after 4 days in App/Incoming + 14 days in App/IncomingDead + 4 days after a redrive = 22 days. That message would be handled twice.
-          Fix: set maintenance: { inboxRetention: Duration.days(23) }, or shorten the queues' retention."
+          Inbox rows are kept for 22 days, but a duplicate can arrive after 4 days in App/Incoming + 14 days in App/IncomingDead + 4 days after a redrive = 22 days. The message would then be handled twice.
+          Fix: set maintenance: { inboxRetention: Duration.days(23) }, or shorten the queues' retention periods."
     `);
   });
 
@@ -133,7 +133,7 @@ describe('auto-pause', () => {
     expect(found(300, 300)).toMatchObject({
       answer: 'warning',
       message:
-        'The cluster pauses after 300 s without a connection, but sweeps keep it awake: App/Relaybox/Relay every 300 s',
+        'The cluster is set to pause after 300 s without a connection, but these sweeps keep it awake: App/Relaybox/Relay every 300 s',
     });
     expect(found(301, 300).answer).toBe('pass');
   });
@@ -151,7 +151,7 @@ describe('late sweeps are dropped', () => {
     });
     expect(messageOf(facts, 'sweep-retries', 'App/Relaybox/Sweep')).toMatchInlineSnapshot(`
       "  FAIL sweep-retries · App/Relaybox/Sweep
-          The schedule retries 185 times. The schedule keeps a sweep for 1 day. Lambda retries App/Relaybox/Relay 2 times. Stale sweeps will pile up during an outage.
+          The schedule retries up to 185 times. The schedule keeps an undelivered sweep for 1 day. Lambda retries App/Relaybox/Relay up to 2 times. Stale sweeps will pile up during an outage.
           Fix: set retryAttempts: 0 on the schedule, maxEventAge: Duration.seconds(60) on the schedule, retryAttempts: 0 on the function."
     `);
   });
@@ -171,7 +171,9 @@ describe('late sweeps are dropped', () => {
     const found = findingOf(facts, 'sweep-retries', 'App/Relaybox/Sweep');
     expect([found.answer, found.message, found.fix]).toEqual([
       'warning',
-      expect.stringContaining('Lambda keeps throttled sweeps of App/Relaybox/Relay for 21600 s'),
+      expect.stringContaining(
+        "When App/Relaybox/Relay is throttled, Lambda keeps the function's sweeps queued for 21600 s",
+      ),
       'set maxEventAge: Duration.seconds(60) on the function',
     ]);
   });

@@ -26,13 +26,13 @@ describe('the report', () => {
     expect(report(checkDeployment(troubled))).toMatchInlineSnapshot(`
       "Relaybox checked this deployment: 1 fail, 1 unknown, 1 warning, 24 pass
         FAIL visibility · App/Incoming
-          The visibility timeout is 60 s, shorter than 6 × the timeout of App/Relaybox/Ingest (60 s) = 360 s. SQS may redeliver a batch that is still in progress.
+          The visibility timeout is 60 s, shorter than 6 × the timeout of App/Relaybox/Ingest (60 s) = 360 s. SQS may redeliver a batch that is still being processed.
           Fix: set visibilityTimeout: Duration.seconds(360) on the queue, or lower the function's timeout to Duration.seconds(10).
         UNKNOWN receive-count · App/Incoming
           Could not determine maxReceiveCount. It must be at least 5.
           Fix: set inboxes: [{ …, queueFacts: { deadLetterQueue: { maxReceiveCount } } }].
         WARNING order · destination orders
-          This destination does not preserve order, but its messages have partition keys. They may arrive out of order.
+          This destination does not preserve order, so its messages may arrive out of order even though they have partition keys.
           Fix: use FIFO end to end, or make the handlers tolerate out-of-order messages."
     `);
   });

@@ -33,8 +33,8 @@ describe('functions reach the services that they call', () => {
   test('a missing endpoint and route fails, and the fix names the endpoint', () => {
     expect(messageOf(onlySqs(vpc), 'egress', 'App/Vpc')).toMatchInlineSnapshot(`
       "  FAIL egress · App/Vpc
-          SQS (to wake functions and to send to queues) cannot be reached. The VPC has no endpoint for it, and the subnets have no outbound route.
-          Fix: call vpc.addInterfaceEndpoint('SQS', { service: ec2.InterfaceVpcEndpointAwsService.SQS }), or use subnets with a NAT. If another path exists, set egress: 'provided'."
+          SQS (needed to wake functions and to send messages to queues) cannot be reached. The VPC has no endpoint for this service, and the subnets have no outbound route.
+          Fix: call vpc.addInterfaceEndpoint('SQS', { service: ec2.InterfaceVpcEndpointAwsService.SQS }), or use subnets with a NAT. If there is another network path, set egress: 'provided'."
     `);
   });
 
@@ -59,7 +59,10 @@ describe('functions reach the services that they call', () => {
 
   test('public subnets fail: a function has no public address', () => {
     const found = egress({ route: 'internet-gateway' });
-    expect([found.answer, found.message]).toEqual(['fail', expect.stringContaining('no public address')]);
+    expect([found.answer, found.message]).toEqual([
+      'fail',
+      expect.stringContaining('does not get a public IP address'),
+    ]);
   });
 
   test('an endpoint without private DNS fails', () => {
@@ -103,7 +106,7 @@ describe("a dead-letter queue matches its queue's type", () => {
     const facts = healthy({ eventSources: [source({ queue: queue({ fifo: true }) })] });
     expect(messageOf(facts, 'dead-letter-queue', 'App/Incoming')).toMatchInlineSnapshot(`
       "  FAIL dead-letter-queue · App/Incoming
-          The queue is FIFO, but its dead-letter queue App/IncomingDead is standard. SQS requires them to match.
+          This is a FIFO queue, but its dead-letter queue App/IncomingDead is a standard queue. SQS requires both queues to be of the same type.
           Fix: use a FIFO dead-letter queue."
     `);
   });
@@ -136,7 +139,9 @@ describe('a message has time left in its dead-letter queue', () => {
   test('a standard dead-letter queue warns unless it outlasts its queue', () => {
     expect(found(4 * 86_400)).toMatchObject({
       answer: 'warning',
-      message: expect.stringContaining('App/IncomingDead keeps messages for 4 days and the queue for 4 days'),
+      message: expect.stringContaining(
+        'App/IncomingDead keeps messages for 4 days, and the source queue keeps them for 4 days',
+      ),
       fix: 'set retentionPeriod: Duration.days(14) on the dead-letter queue',
     });
     expect(found(4 * 86_400 + 1).answer).toBe('pass');
@@ -157,8 +162,8 @@ describe('one function per message type', () => {
     });
     expect(messageOf(facts, 'handlers', 'order.placed')).toMatchInlineSnapshot(`
       "  FAIL handlers · order.placed
-          2 functions handle this type: App/A, App/B. Each would receive only some of the messages.
-          Fix: keep one of them, or give each its own consumer and inbox."
+          2 functions handle this type: App/A, App/B. Each function would receive only some of the messages.
+          Fix: keep only one of these functions, or give each function its own consumer and inbox."
     `);
   });
 
@@ -185,7 +190,7 @@ describe('EventBridge can use every KMS key on its path', () => {
   test('a bus key that locks it out fails', () => {
     expect(messageOf(key(false), 'event-bus-key', 'destination events')).toMatchInlineSnapshot(`
       "  FAIL event-bus-key · destination events
-          The bus is encrypted with App/Key, which EventBridge cannot use. Events are accepted and then dropped.
+          The bus is encrypted with App/Key, which EventBridge cannot use. EventBridge accepts the events and then drops them.
           Fix: in the key policy, allow kms:DescribeKey, kms:GenerateDataKey and kms:Decrypt for events.amazonaws.com."
     `);
   });
@@ -239,7 +244,7 @@ describe('keyed messages need an ordered transport', () => {
   test('a keyed destination on a standard queue is a warning', () => {
     expect(messageOf(to('sqs', true), 'order', 'destination d')).toMatchInlineSnapshot(`
       "  WARNING order · destination d
-          This destination does not preserve order, but its messages have partition keys. They may arrive out of order.
+          This destination does not preserve order, so its messages may arrive out of order even though they have partition keys.
           Fix: use FIFO end to end, or make the handlers tolerate out-of-order messages."
     `);
   });

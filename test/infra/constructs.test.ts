@@ -110,7 +110,7 @@ describe('the relay', () => {
     const { stack, ...rest } = world();
     const wakeQueue = new sqs.Queue(stack, 'Wakes', { fifo: true });
     expect(() => relayboxIn({ stack, ...rest }, { relay: { wakeQueue } })).toThrow(
-      'Orders/Wakes is a FIFO queue: a wake queue must be standard',
+      'Orders/Wakes is a FIFO queue, but a wake queue must be a standard queue',
     );
   });
 
@@ -354,10 +354,10 @@ describe('a handler', () => {
   it('requires entry, code or function', () => {
     const relaybox = relayboxIn(world());
     expect(() => relaybox.addHandler('X', { messageType: 'x' })).toThrow(
-      /needs exactly one of `entry`, `code` and `function`/,
+      /needs exactly one of `entry`, `code` or `function`/,
     );
     expect(() => relaybox.addHandler('Y', { messageType: 'y', entry: 'nowhere.ts' })).toThrow(
-      /There is no handler at .*nowhere\.ts\. Check the entry path "nowhere\.ts"/,
+      /The handler file .*nowhere\.ts does not exist\. Check the entry path "nowhere\.ts"/,
     );
   });
 });
@@ -481,7 +481,7 @@ describe('grantProduce', () => {
       expect(role).toContain(permission);
     }
     expect(said.find((text) => text.includes('security group'))).toContain(
-      'cannot give it access to the database',
+      'cannot give the function access to the database',
     );
   });
 
@@ -529,7 +529,7 @@ describe('a database', () => {
       securityGroups: [],
     });
     expect(() => Database.fromProxy(proxy, { databaseName: 'app', vpc })).toThrow(
-      /Orders\/Proxy has no secret.*Pass `secret`, or `iamUser`/,
+      /cannot find a secret for Orders\/Proxy.*Pass `secret`, or pass `iamUser`/,
     );
     const secret = new secretsmanager.Secret(stack, 'Secret') as secretsmanager.ISecret;
     const database = Database.fromProxy(proxy, { databaseName: 'app', vpc, secret });
@@ -572,7 +572,9 @@ describe('a database', () => {
     relayboxIn({ stack, vpc, database }, { relay: { sweepInterval: Duration.hours(1) } });
     Annotations.fromStack(stack).hasWarning(
       '/Orders/Relaybox',
-      Match.stringLikeRegexp('pauses after 600 s without a connection, but sweeps keep it awake.*Maintain'),
+      Match.stringLikeRegexp(
+        'pause after 600 s without a connection, but these sweeps keep it awake.*Maintain',
+      ),
     );
   });
 
@@ -580,7 +582,7 @@ describe('a database', () => {
     const { stack, vpc } = world();
     const mysql = new rds.DatabaseInstance(stack, 'MySql', { engine: rds.DatabaseInstanceEngine.MYSQL, vpc });
     expect(() => Database.fromInstance(mysql, { databaseName: 'app' })).toThrow(
-      'Relaybox runs on PostgreSQL and SQL Server; this database is mysql',
+      "Relaybox supports PostgreSQL and SQL Server, but this database's engine is mysql",
     );
   });
 

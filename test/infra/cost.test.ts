@@ -105,11 +105,13 @@ describe('docs/cost.md matches the app', () => {
     for (const transport of ['eventbridge', 'sqs', 'sns'] as const) {
       for (const together of [1, 10]) {
         const parts = messagesCost({ transport, together });
-        const name = `${transport === 'eventbridge' ? 'EventBridge' : transport.toUpperCase()}, ${together === 1 ? 'each alone' : 'ten together'}`;
+        const name = `${transport === 'eventbridge' ? 'EventBridge' : transport.toUpperCase()}, ${together === 1 ? 'one at a time' : 'ten at a time'}`;
         expect(isRow(name, money(totalOf(parts))), `| ${name} | ${money(totalOf(parts))} |`).toBe(true);
       }
     }
-    expect(page).toContain(written(costTable(messagesCost({ transport: 'eventbridge', together: 1 }))));
+    expect(page).toContain(
+      written(costTable(messagesCost({ transport: 'eventbridge', together: 1 }), '$ a million')),
+    );
   });
 
   test('every price with its source', () => {

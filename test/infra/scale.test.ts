@@ -37,9 +37,9 @@ test('beyond the limits, the findings give the figures', () => {
     () => ({ inboxes }),
     (relaybox) => addHandlers(relaybox, 52, 8),
   ).join();
-  expect(found).toMatch(/The stack has 5\d\d resources. CloudFormation allows 500/);
+  expect(found).toMatch(/The stack has 5\d\d resources. CloudFormation allows at most 500/);
   expect(found).toMatch(
-    /about [45],\d+ bytes. Lambda allows 4,096 bytes. The largest variable is RELAYBOX_INBOX_WAKE_QUEUES/,
+    /about [45],\d+ bytes. Lambda allows at most 4,096 bytes. The largest variable is RELAYBOX_INBOX_WAKE_QUEUES/,
   );
 });
 

@@ -8,8 +8,11 @@ describe('invalid usage', () => {
     [['status', '--nonsense'], 'unknown option'],
     [['status'], 'No database was specified'],
     [['discard', 'x'], '--reason'],
-    [['requeue'], 'takes ids, or --all'],
-    [['requeue', '--all', '--url', 'postgres://a:b@h/d'], 'takes ids, or --all'],
+    [['requeue'], 'needs a list of ids, --group or --all. With --all, add'],
+    [
+      ['requeue', '--all', '--url', 'postgres://a:b@h/d'],
+      'needs a list of ids, --group or --all. With --all, add',
+    ],
     [['pause', '--reason', 'x', '--url', 'postgres://a:b@h/d'], 'Specify one lane'],
     [['pause', '--destination', 'x', '--reason', 'y', '--for', 'ever'], 'a duration like'],
     [['failed', '--until', '2026-02-31'], 'a time like'],

@@ -93,7 +93,7 @@ describe('changing messages', () => {
     ]) {
       const { code, stderr } = await run(...args);
       expect(code, stderr).toBe(2);
-      expect(stderr).toContain('add --yes');
+      expect(stderr).toContain('Add --yes');
     }
     expect((await outboxRow(id)).state).toBe(3);
     expect(await run('requeue', id, '--yes')).toMatchObject({ code: 0, stdout: '1 requeued\n' });
@@ -176,7 +176,7 @@ describe('changing messages', () => {
     const id = await row(failedColumns());
     expect((await run('discard', id, '--reason', 'x')).stderr).toContain('discard 1 message?');
     const purge = await run('purge', 'outbox', '--older-than', '3');
-    expect(purge.stderr).toMatch(/remove \d+ outbox rows? that ended at least 3 days ago\?/);
+    expect(purge.stderr).toMatch(/remove \d+ outbox rows? that finished at least 3 days ago\?/);
     expect((await run('purge', 'inbox')).stderr).toContain('at least 30 days ago?');
   });
 
@@ -277,7 +277,7 @@ describe('an unusable database', () => {
       const doctor = await cli(['doctor', '--url', empty.url]);
       expect(doctor.code, doctor.stderr).toBe(1);
       expect(doctor.stdout).toMatch(/^PROBLEM +schema: [^\n]*\n +Run "relaybox migrate"/);
-      expect(doctor.stdout).toContain('Fix the schema finding first, then run the doctor again');
+      expect(doctor.stdout).toContain('Fix the schema problem first, then run the doctor again');
       expect(doctor.stdout).not.toContain('To list missing grants');
     } finally {
       await empty.drop();

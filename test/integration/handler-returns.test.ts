@@ -34,9 +34,9 @@ const wrong = [
   [
     'batchItemFailures',
     () => ({ batchItemFailures: [{ itemIdentifier: 'a' }] }),
-    /returned batchItemFailures.*Throw/,
+    /returned batchItemFailures.*throw an error/,
   ],
-  ['a response of 500', () => ({ statusCode: 500 }), /statusCode 500.*Throw/],
+  ['a response of 500', () => ({ statusCode: 500 }), /statusCode 500.*throw an error/],
   ['a generator', async function* () {}, /generator function/],
 ] as const;
 

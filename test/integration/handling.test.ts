@@ -170,7 +170,7 @@ describe('a handler says what becomes of a failure', () => {
     expect(report).toMatchObject({ handled: 1, failed: 2 });
     expect(seen).toEqual([7]);
     const errors = (await states()).map((row) => row.last_error);
-    expect(errors[0]).toContain('payload is not JSON');
+    expect(errors[0]).toContain('payload is not valid JSON');
     expect(errors[1]).toContain('at lines[1].price, id (2 issues)');
     expect(errors[2]).toBeNull();
     expect(errors.join()).not.toMatch(/secret|4711/);
@@ -475,7 +475,7 @@ describe('a handler that kills its function', () => {
     );
     const columns = ['external_message_id', 'last_error'] as const;
     expect(await db.rows('inbox', { state: 3 }, { columns })).toEqual([
-      { external_message_id: killer, last_error: expect.stringContaining('its lease ran out 3 times') },
+      { external_message_id: killer, last_error: expect.stringContaining('the lease expired 3 times') },
     ]);
     expect(await db.count('inbox', { state: below(2) })).toBe(0);
   });

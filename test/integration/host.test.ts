@@ -219,7 +219,7 @@ test('mistakes are refused at the start', async () => {
   const { queue, settings } = await system();
   await expect(startIngest({ settings, queueUrl: queue.url })).rejects.toThrow('source must be set');
   await expect(startRelay({ settings, helthPort: 1 } as object)).rejects.toThrow('did you mean healthPort');
-  await expect(startHandlers({ handlers: [] })).rejects.toThrow('made by inboxHandler');
+  await expect(startHandlers({ handlers: [] })).rejects.toThrow('created with inboxHandler');
   await expect(startRelay({ settings, healthPort: Number(new URL(sqs.endpoint).port) })).rejects.toThrow(
     'EADDRINUSE',
   );

@@ -156,14 +156,14 @@ describe('an unreadable record becomes a Failed row, and affects no others', () 
 
   test('it becomes a message after the mapping is fixed and it is requeued', async () => {
     const record = raw('order;42', { kind: 'order' });
-    await into('mended', [record]);
-    await db.update('inbox', { state: 0, processed_at_utc: null, retry_count: 0 }, { source: 'mended' });
+    await into('repaired', [record]);
+    await db.update('inbox', { state: 0, processed_at_utc: null, retry_count: 0 }, { source: 'repaired' });
     const types: string[] = [];
     await reread({
       wake: async (added) => void types.push(...added),
       store,
       consumer: '',
-      source: 'mended',
+      source: 'repaired',
       leaseMs: 60_000,
       mapping: ({ body, messageAttributes }) => ({
         id: body.split(';')[1] ?? '',
@@ -172,7 +172,7 @@ describe('an unreadable record becomes a Failed row, and affects no others', () 
       }),
     });
     expect(types).toEqual(['order']);
-    expect(await rows('mended')).toMatchObject([
+    expect(await rows('repaired')).toMatchObject([
       { external_message_id: record.messageId, state: 2 },
       { external_message_id: '42', message_type: 'order', state: 0, payload: '{"text":"order;42"}' },
     ]);

@@ -178,7 +178,7 @@ describe('inboxHandler', () => {
     await handler({}, context());
     expect(await inbox()).toMatchObject([
       { id: 'a', state: 3, error: expect.stringContaining('COMMIT was refused') },
-      { id: 'b', state: 3, error: expect.stringContaining('await every statement') },
+      { id: 'b', state: 3, error: expect.stringContaining('Await every statement') },
     ]);
     await expect(late).resolves.toBeInstanceOf(Error);
     expect(await effects()).toEqual([]);
@@ -318,6 +318,6 @@ describe('sqsConsumer', () => {
     expect(await handler({ Records: [record('a')] } as never, context() as never)).toEqual({
       batchItemFailures: [],
     });
-    await expect(consumer({}, context())).rejects.toThrow(/records of an SQS queue/);
+    await expect(consumer({}, context())).rejects.toThrow(/records from an SQS queue/);
   });
 });

@@ -65,13 +65,13 @@ describe('the ingest function', () => {
   test('reads requeued records again when it is invoked without any', async () => {
     const broken = { messageId: 'sqs-broken', body: 'order;7' };
     await ingestFor(lambdaEngine)({ settings: readSettings(environment()) })({ Records: [broken] }, context);
-    const anew = { state: 0, processed_at_utc: null };
-    await db.update('inbox', anew, { external_message_id: 'sqs-broken' });
-    const mended = ingestFor(lambdaEngine)({
+    const requeued = { state: 0, processed_at_utc: null };
+    await db.update('inbox', requeued, { external_message_id: 'sqs-broken' });
+    const repaired = ingestFor(lambdaEngine)({
       settings: readSettings(environment()),
       mapping: ({ body }) => ({ id: body, messageType: 'order.placed', payload: {} }),
     });
-    expect(await mended({}, context)).toEqual({ batchItemFailures: [] });
+    expect(await repaired({}, context)).toEqual({ batchItemFailures: [] });
     const both = { external_message_id: ['sqs-broken', 'order;7'] };
     expect(await db.rows('inbox', both, { columns: ['external_message_id', 'state'] })).toEqual([
       { external_message_id: 'sqs-broken', state: 2 },
@@ -86,8 +86,8 @@ describe('the ingest function', () => {
         ...(mapping && { mapping }),
       });
     await ofInbox('payments')({ Records: [{ messageId: 'sqs-other', body: 'payment;7' }] }, context);
-    const anew = { state: 0, processed_at_utc: null };
-    await db.update('inbox', anew, { external_message_id: 'sqs-other' });
+    const requeued = { state: 0, processed_at_utc: null };
+    await db.update('inbox', requeued, { external_message_id: 'sqs-other' });
     const both = { external_message_id: ['sqs-other', 'payment;7'] };
     const states = () => db.rows('inbox', both, { columns: ['source', 'state'] });
     await ofInbox('shipping')({}, context);

@@ -49,7 +49,7 @@ describe.runIf(process.getuid?.() === 0)('run by root, where the server belongs 
   it('names the folder that keeps that user from the programs', () => {
     const { outer, inner } = folderOf(0o700);
     expect(() => requireEnterable([inner])).toThrow(
-      new RegExp(`cannot access ${outer} \\(mode 700\\) on the way to ${inner}`),
+      new RegExp(`cannot access ${outer} \\(mode 700\\), a parent folder of ${inner}`),
     );
     const open = folderOf(0o711);
     expect(() => requireEnterable([open.inner, join(open.inner, 'absent')])).not.toThrow();

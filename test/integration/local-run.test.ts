@@ -83,7 +83,9 @@ describe('npm run local: the whole system on this machine', () => {
     const port = await listenOnLoopback(other, 0);
     const { ended, output } = local(['--port', String(port)]);
     expect(await ended).toBe(2);
-    expect(output.text).toContain(`Port ${port} is already in use. Choose another: --port ${port + 1}`);
+    expect(output.text).toContain(
+      `Port ${port} is already in use. Choose another port, for example with --port ${port + 1}`,
+    );
     other.close();
   });
 });

@@ -30,7 +30,7 @@ it("finds another program's outbox worker by its claims, and by what it publishe
   await row({ state: 1, locked_until_utc: secondsFromNow(60) });
   expect(await finding('foreign-worker')).toMatchObject({
     severity: 'problem',
-    what: expect.stringContaining('holds 1 row now'),
+    what: expect.stringContaining('currently holds 1 row'),
   });
   await db.update('outbox', { state: 2, processed_at_utc: daysAgo(0) });
   expect(await finding('foreign-worker')).toMatchObject({

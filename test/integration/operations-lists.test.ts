@@ -101,7 +101,7 @@ describe('look-alike failures', () => {
     expect(findings.filter(({ check }) => check === 'alike-failures')).toMatchObject([
       {
         what: expect.stringContaining(
-          '60 messages in t0, t1 are retrying for the same reason: Stripe answered 503',
+          '60 messages in t0, t1 are being retried for the same reason: Stripe answered 503',
         ),
       },
     ]);
@@ -176,7 +176,9 @@ describe('a requeue with another payload', () => {
     const [id, due] = [await row(failedColumns()), await row()];
     const before = await db.rows('outbox');
     await expect(ask({ ...repair, ids: [id], payload: '{"a":' })).rejects.toThrow('must be valid JSON');
-    await expect(ask({ ...repair, ids: [id], payload: 'secret\0' })).rejects.toThrow(/without NUL$/);
+    await expect(ask({ ...repair, ids: [id], payload: 'secret\0' })).rejects.toThrow(
+      /with no NUL characters$/,
+    );
     await expect(ask({ ...repair, ids: [id], reason: null })).rejects.toThrow('provide a reason');
     await expect(ask({ ...repair, ids: [id, due] })).rejects.toThrow('exactly one');
     await ask({ ...repair, ids: [id], dryRun: true });

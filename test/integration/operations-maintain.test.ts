@@ -207,14 +207,14 @@ describe('repairs', () => {
       for (let n = 0; n < count; n++) left.mockReturnValueOnce(1);
       return deadline;
     };
-    const mended: number[] = [];
+    const repaired: number[] = [];
     for (let call = 0; call < 3; call++) {
-      mended.push(await db.maintenance.repairKeys(pages(2)), await db.maintenance.releaseOrphans(pages(1)));
+      repaired.push(await db.maintenance.repairKeys(pages(2)), await db.maintenance.releaseOrphans(pages(1)));
     }
     const sum = (kind: number): number =>
-      mended.filter((_, at) => at % 2 === kind).reduce((all, count) => all + count, 0);
+      repaired.filter((_, at) => at % 2 === kind).reduce((all, count) => all + count, 0);
     expect([sum(0), sum(1)]).toEqual([2, 1]);
-    if (engine.repairsKeysByName) expect(mended).toEqual([0, 0, 0, 0, 2, 1]);
+    if (engine.repairsKeysByName) expect(repaired).toEqual([0, 0, 0, 0, 2, 1]);
     expect(await db.maintenance.repairKeys(Deadline.in(10_000))).toBe(0);
   });
 
@@ -263,7 +263,7 @@ describe('health', () => {
     const stale = await ask({ command: 'health' });
     expect(stale.checks.find(({ ok }) => !ok)).toMatchObject({
       name: 'cycle',
-      detail: expect.stringMatching(/outbox-relay\) was (?:1[89]|2\d)\d s ago/),
+      detail: expect.stringMatching(/was (?:1[89]|2\d)\d s ago \(worker outbox-relay\)/),
     });
     await db.recordCycle('outbox-relay');
     await row({ created_at_utc: daysAgo(1) });

@@ -68,7 +68,7 @@ describe('requeue', () => {
     });
     expect(changed).toEqual([]);
     expect(refused.map(({ reason }) => reason)).toEqual([
-      expect.stringContaining('final'),
+      expect.stringContaining('has been discarded and cannot be requeued'),
       expect.stringContaining('already been published'),
       expect.stringContaining('no such message'),
     ]);

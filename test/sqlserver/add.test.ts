@@ -219,6 +219,6 @@ test('outside of a transaction it is refused, and nothing is written', async () 
   // @ts-expect-error A pool is not a transaction.
   await expect(outbox.add(pool, message())).rejects.toThrow(ConfigurationError);
   const autocommit = { query: (text: string, values: unknown[]) => database.query(text, values) };
-  await expect(outbox.add(autocommit, message())).rejects.toThrow(/without a transaction/);
+  await expect(outbox.add(autocommit, message())).rejects.toThrow(/with no open transaction/);
   expect(await db.count('outbox')).toBe(0);
 });

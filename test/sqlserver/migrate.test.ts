@@ -163,7 +163,7 @@ test('another migration that does not end is named', async () => {
   );
   try {
     await expect(migrate(db.database, names, { waitSeconds: 0.2 })).rejects.toThrow(
-      /another migration of schema/,
+      /another migration of the schema/,
     );
   } finally {
     await other.release();
@@ -212,7 +212,7 @@ test('a schema whose tables have other names, or that a newer release made, is r
     `INSERT INTO ${names.version} ([Version], [Step], [OutboxTable], [InboxTable])
      VALUES (99, N'complete', N'OutboxMessages', N'InboxMessages')`,
   );
-  await expect(migrate(db.database, names)).rejects.toThrow(/newer Relaybox/);
+  await expect(migrate(db.database, names)).rejects.toThrow(/newer release of Relaybox/);
 });
 
 test('tables beyond the stated size are refused, with the command to run by hand', async () => {

@@ -38,7 +38,7 @@ beforeAll(async () => {
      FROM ${numbers}`,
     [JSON.stringify(count.slice(0, 5_000))],
   );
-  before = await evidence();
+  before = await fingerprint();
   let migrating = true;
   const writing = (async () => {
     while (migrating) {
@@ -63,7 +63,7 @@ async function insertAsDotNetDoes(payload: string): Promise<void> {
 }
 
 /** What every row of before was. */
-async function evidence(): Promise<Record<string, unknown>[][]> {
+async function fingerprint(): Promise<Record<string, unknown>[][]> {
   const columns = `LOWER(CONVERT(NVARCHAR(36), [Id])) AS [id], [Payload] AS [payload], [State] AS [state], [RetryCount] AS [retries],
     [MaxRetries] AS [most], CONVERT(NVARCHAR(40), [CreatedAtUtc], 127) AS [created]`;
   return [
@@ -79,7 +79,7 @@ async function evidence(): Promise<Record<string, unknown>[][]> {
 describe("tables as the .NET package's script makes them", () => {
   test('lose no row, and change none of what the other program wrote', async () => {
     expect(before.map((rows) => rows.length)).toEqual([old, 5_000]);
-    expect(await evidence()).toEqual(before);
+    expect(await fingerprint()).toEqual(before);
     await checkSchema(db.database, names);
   });
 

@@ -64,7 +64,7 @@ describe('what can not be understood is kept with a reason, and never throws', (
     [
       'headers that are no JSON',
       record('{}', { ...good, 'relaybox-headers': 'x' }),
-      'relaybox-headers is not a JSON object',
+      'relaybox-headers attribute is not a JSON object',
     ],
     [
       'a NUL in a header',
@@ -74,7 +74,7 @@ describe('what can not be understood is kept with a reason, and never throws', (
     [
       'half a pair in a header',
       record('{}', { ...good, 'relaybox-headers': '{"a":"\\ud800"}' }),
-      'half of a surrogate pair',
+      'a lone surrogate',
     ],
     ['a NUL in the body', record('a\0b', good), 'payload contains a NUL at position 1'],
     [
@@ -207,7 +207,7 @@ describe('a mapping of your own', () => {
     [
       'a promise that rejects',
       () => Promise.reject(new Error('later')),
-      'the mapping returned a promise, but it must be synchronous',
+      'the mapping must be synchronous, but it returned a promise',
     ],
     ['null', () => null, 'the mapping returned null instead of a message'],
     ['a text', () => '{}', 'the mapping returned a string instead of a message'],

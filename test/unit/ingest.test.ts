@@ -148,7 +148,7 @@ test('a message over the hop limit starts as Failed', async () => {
   await ingest([hops('1', '64'), hops('2', '65'), hops('3', 'junk')], { ...who, store: one });
   expect(one.stored.map((row) => row.failedReason)).toEqual([
     null,
-    expect.stringContaining('chain of 65'),
+    expect.stringContaining('hop count is 65'),
     null,
   ]);
   expect(one.stored.map((row) => row.messageType)).toEqual(['order.placed', 'order.placed', 'order.placed']);

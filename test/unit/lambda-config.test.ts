@@ -138,7 +138,9 @@ describe('a wrong environment', () => {
     expect(problemOf({})).toContain('RELAYBOX_DATABASE must be set');
     expect(problemOf({ RELAYBOX_DATABASE_URL: URL, RELAYBOX_DATABASE: '{}' })).toContain('must be omitted');
     const host = { host: 'db', database: 'app' };
-    expect(problemOf({ RELAYBOX_DATABASE: JSON.stringify(host) })).toContain('exactly one of secretArn');
+    expect(problemOf({ RELAYBOX_DATABASE: JSON.stringify(host) })).toContain(
+      'either secretArn or "iam": true, but not both',
+    );
     expect(problemOf({ RELAYBOX_DATABASE: JSON.stringify({ ...host, iam: true }) })).toContain(
       'RELAYBOX_DATABASE.user must be set',
     );

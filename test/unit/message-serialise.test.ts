@@ -54,7 +54,7 @@ describe('a payload as JSON text', () => {
     ['undefined', undefined, 'payload', /undefined/],
     ['a function', () => 1, 'payload', /function/],
     ['a symbol', Symbol('a'), 'payload', /symbol/],
-    ['a cycle', cyclic, 'payload', /refers to itself/],
+    ['a cycle', cyclic, 'payload', /a circular structure/],
     ['a nesting that overflows', deep, 'payload', /nested too deeply/],
     ['a Map', { lines: new Map([[1, 2]]) }, 'payload.lines', /a Map/],
     ['a Set', [{ a: 1 }, [new Set()]], 'payload[1][0]', /a Set/],

@@ -65,7 +65,7 @@ describe('no hostage: refused at add, with field, limit and value', () => {
     ['headers', { headers: new Map([['a', 'b']]) }, /a Map/],
     ['headers', { headers: new Headers({ a: 'b' }) }, /a Headers/],
     ['headers', { headers: new Date() }, /a Date/],
-    ['headers', { headers: { '': 'a' } }, /empty name/],
+    ['headers', { headers: { '': 'a' } }, /an empty key/],
     ['headers.n', { headers: { n: 1 } }, /number/],
     ['headers.a', { headers: { a: 'x\0' } }, /NUL/],
     ['headers.a', { headers: { a: 'x\udfff' } }, /surrogate/],

@@ -85,7 +85,7 @@ describe('SQS', () => {
     const publisher = sqs(() => ++calls);
     const entry = publisher.prepare(message(1)).entry;
     await expect(publisher.send([], live)).rejects.toThrow(RangeError);
-    await expect(publisher.send(Array(11).fill(entry), live)).rejects.toThrow('not 11 of');
+    await expect(publisher.send(Array(11).fill(entry), live)).rejects.toThrow('this call has 11');
     const large = publisher.prepare({ ...message(1), payload: `"${'ä'.repeat(300_000)}"` }).entry;
     await expect(publisher.send([large, large], live)).rejects.toThrow(RangeError);
     expect(calls).toBe(0);
@@ -93,7 +93,7 @@ describe('SQS', () => {
 
   test('a queue set as FIFO whose name says otherwise is refused before anything is sent', () => {
     expect(() => sqs(() => ({}), { fifo: true })).toThrow('is configured as FIFO');
-    expect(() => sqs(() => ({}), { url: `${url}.fifo` })).toThrow('is configured as not FIFO');
+    expect(() => sqs(() => ({}), { url: `${url}.fifo` })).toThrow('is configured as non-FIFO');
   });
 });
 

@@ -331,9 +331,12 @@ describe('a publisher that breaks its interface', () => {
   };
   it.each<[string, object]>([
     ['classify threw', { send: fail, classify: fail }],
-    ['classify returned an unknown kind', { send: fail, classify: () => undefined }],
-    ['classify returned an unknown kind: published', { send: fail, classify: () => published }],
-    ['send returned an unknown kind: sent', { send: (entries: []) => entries.map(() => ({ kind: 'sent' })) }],
+    ['classify returned an unknown value for "kind"', { send: fail, classify: () => undefined }],
+    ['classify returned an unknown value for "kind": published', { send: fail, classify: () => published }],
+    [
+      'send returned an unknown value for "kind": sent',
+      { send: (entries: []) => entries.map(() => ({ kind: 'sent' })) },
+    ],
     ['send did not return one outcome per entry', { send: () => published }],
     ['prepare threw: TypeError: it must be synchronous', { prepare: async () => fail() }],
     ['classify threw: TypeError: it must be synchronous', { send: fail, classify: async () => fail() }],

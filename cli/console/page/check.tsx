@@ -60,7 +60,8 @@ function Fix({ severity, what, todo }: Finding) {
         )}
         {command?.startsWith('relaybox migrate') && (
           <li class="muted">
-            Add --function with the name of your migrate function, or --url with a login that owns the tables.
+            Add --function with the name of your migrate function, or add --url with a login that owns the
+            tables.
           </li>
         )}
       </ul>

@@ -24,11 +24,11 @@ interface Props {
 const words = {
   requeue: {
     done: 'Requeued',
-    effect: 'Requeued messages become due immediately, and their retry count is reset.',
+    effect: 'Requeued messages become due immediately, and their retry counts are reset.',
   },
   discard: {
     done: 'Discarded',
-    effect: 'This cannot be undone. Messages parked behind a discarded one continue without it.',
+    effect: 'This cannot be undone. Any messages parked behind a discarded message will proceed without it.',
   },
 };
 
@@ -76,7 +76,9 @@ export function DecideDialog({ command, select, state, expected, edit, children 
     >
       <p class="subject">{children}</p>
       <p class="muted">
-        {edit ? 'The original is kept. An outbox message is sent under a new id.' : words[command].effect}
+        {edit
+          ? 'The original message is kept. If you edit an outbox message, it is sent with a new id.'
+          : words[command].effect}
       </p>
       {payload !== undefined && (
         <label>
@@ -88,15 +90,15 @@ export function DecideDialog({ command, select, state, expected, edit, children 
       {old.length > 0 && (
         <label class="pick">
           <input type="checkbox" name="duplicates" />
-          Include messages older than the inbox retention. If an earlier attempt did arrive, they are handled
-          twice.
+          Include messages older than the inbox retention period. Any message delivered by an earlier attempt
+          will be handled twice.
         </label>
       )}
       {!dry && !error && <p class="muted">Counting messages…</p>}
       <Alert text={error ?? original.error} />
       {dry && count.count === 0 && !count.more && (
         <Alert
-          text={dry.refused[0]?.reason ?? 'These messages have changed, and none of them matches now.'}
+          text={dry.refused[0]?.reason ?? 'These messages have changed and no longer match your selection.'}
         />
       )}
       {progress > 0 && (
@@ -115,7 +117,7 @@ function summary(command: Props['command'], pages: readonly DecisionResponse[], 
   const sentences = [
     `${words[command].done} ${plural(changed.length, 'message')}.`,
     changed[0]?.newId && `Its new id is ${changed[0].newId}.`,
-    pages.at(-1)?.next && 'Stopped early, so the rest are unchanged.',
+    pages.at(-1)?.next && 'The operation stopped early, so the remaining messages are unchanged.',
     refused[0] && `${amount(refused.length)} left unchanged: ${refused[0].reason}`,
     command === 'requeue' &&
       bySweep &&

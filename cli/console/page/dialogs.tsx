@@ -91,7 +91,7 @@ export function PauseDialog({ lane }: { lane?: LaneName }) {
   };
   return (
     <Dialog title={`Pause ${lane ? oneLine(laneLabel(lane)) : 'a destination'}`} confirm="Pause" run={run}>
-      <p class="muted">Work in progress will finish. All other messages will wait, and nothing is lost.</p>
+      <p class="muted">Work in progress will finish. All other messages will wait, and none will be lost.</p>
       {!lane && (
         <label>
           Destination
@@ -116,7 +116,7 @@ export function ResumeDialog({ lane }: { lane: LaneName }) {
   const name = oneLine(laneLabel(lane));
   const run: DialogProps['run'] = async (fields) => {
     const { changed } = await ask({ command: 'resume', ...fields, ...lane, box: undefined });
-    return changed ? `Resumed ${name}.` : `${name} was no longer paused.`;
+    return changed ? `Resumed ${name}.` : `${name} had already been resumed.`;
   };
   return (
     <Dialog title={`Resume ${name}`} confirm="Resume" run={run}>

@@ -41,7 +41,9 @@ function Groups({ params }: { params: Params & { box: Box } }) {
                 <Group key={group.id} {...{ group, total, params }} />
               ))}
               {rest > 0 && (
-                <li class="muted">And {amount(rest)} in smaller groups. Use the filters to see them.</li>
+                <li class="muted">
+                  Not shown: {amount(rest)} more in smaller groups. Use the filters to see those groups.
+                </li>
               )}
             </ul>
           );
@@ -75,7 +77,7 @@ function Group({ group, total, params }: { group: FailureGroup; total: Count; pa
     <li>
       <div class="share">
         <span class="figure">{amount(count)}</span>
-        <progress value={group.count} max={total.count} aria-label="Share of the Failed messages" />
+        <progress value={group.count} max={total.count} aria-label="Share of all Failed messages" />
       </div>
       <div>
         <h3 id={title}>

@@ -9,7 +9,10 @@ import { href, type Params } from './route.ts';
 
 export function Message({ params: { id } }: { params: Params }) {
   const missing = (
-    <Heading title="No such message" note="Check the id. Retention may also have removed it." />
+    <Heading
+      title="No such message"
+      note="Check the id. The message may have been deleted after its retention period ended."
+    />
   );
   return (
     <Loaded answer={useAsk({ command: 'show', id })}>
@@ -158,7 +161,7 @@ function PayloadCard({ id, payloadBytes }: ShownMessage) {
         <Loaded answer={answer}>{() => <Payload text={payload ?? ''} />}</Loaded>
       ) : (
         <p class="empty">
-          {plural(payloadBytes, 'byte')}. Payloads may hold personal data, so showing one is logged.
+          {plural(payloadBytes, 'byte')}. Payloads may contain personal data, so each view is logged.
         </p>
       )}
     </Card>

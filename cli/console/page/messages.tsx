@@ -48,7 +48,7 @@ function scope(params: Params): string {
     params.blocking && 'blocking their key',
     params.partitionKey && `key ${params.partitionKey}`,
     params.error && `reason contains "${params.error}"`,
-    (params.since || params.until) && 'within the chosen time',
+    (params.since || params.until) && 'within the selected time range',
     params.pattern,
   ];
   return parts.filter(Boolean).join(' · ');
@@ -119,7 +119,7 @@ function Page({ messages, next, params }: ListResponse & { params: Params }) {
         <Table kind="messages" items={messages} keyOf={({ id }) => id} columns={columns} />
       ) : (
         <p class="empty">
-          {next ? 'No match so far. The next page continues the search.' : 'No messages match.'}
+          {next ? 'No matches so far. Go to the next page to continue searching.' : 'No messages match.'}
         </p>
       )}
       {(next || params.after) && (

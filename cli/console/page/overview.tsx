@@ -16,7 +16,7 @@ export function Overview() {
     <>
       <Heading
         title={status.error ? 'Status unavailable' : headline(doctor)}
-        note="This page updates automatically. Counts stop at 10,000 per destination or type."
+        note="This page updates automatically. It stops counting at 10,000 messages per destination or type."
       />
       <Loaded answer={status}>{({ lanes }) => <Totals lanes={lanes} />}</Loaded>
       {!(status.error && lanes) && (
@@ -51,7 +51,7 @@ function Totals({ lanes }: { lanes: readonly LaneStatus[] }) {
     ['Due', sum('due'), oldest ? `oldest ${duration(oldest)}` : 'ready to go'],
     ['Waiting', sum('waiting'), 'delayed or retrying'],
     ['Parked', sum('parked'), 'behind an earlier message'],
-    ['Failed', sum('failed'), <a href={href('failed')}>See all, by reason</a>],
+    ['Failed', sum('failed'), <a href={href('failed')}>View by reason</a>],
   ] as const;
   return (
     <dl class="tiles">

@@ -65,7 +65,7 @@ export function isLoopback(host: string): boolean {
 
 function readUrl(text: string, form: UrlForm): ConnectionHost {
   const invalid = (what: string) =>
-    new ConfigurationError(`The database URL ${what}. It must look like ${form.example}`);
+    new ConfigurationError(`The database URL ${what}. The URL must look like ${form.example}`);
   if (!URL.canParse(text)) throw invalid('could not be parsed. Percent-encode any special characters');
   const url = new URL(text);
   if (!form.protocols.includes(url.protocol)) throw invalid(`begins with "${url.protocol}"`);
@@ -73,7 +73,7 @@ function readUrl(text: string, form: UrlForm): ConnectionHost {
   const database = decoded(url.pathname.slice(1), 'database');
   const user = decoded(url.username, 'user');
   for (const [part, value] of Object.entries({ host, database, user })) {
-    if (value === '') throw invalid(`names no ${part}`);
+    if (value === '') throw invalid(`does not specify a ${part}`);
   }
   return Object.assign(
     { host, database, user, credentials: { password: decoded(url.password, 'password') } },
@@ -86,7 +86,7 @@ function readParameter(name: string, value: string, { parameters }: UrlForm): Pa
   const values = Object.hasOwn(parameters, name) ? parameters[name] : undefined;
   if (values === undefined) {
     throw new ConfigurationError(
-      `The database URL contains the unsupported parameter "${name}". Remove it. Relaybox accepts: ${Object.keys(parameters).join(', ')}.`,
+      `The database URL contains the unsupported parameter "${name}". Remove it. The supported parameters are: ${Object.keys(parameters).join(', ')}.`,
     );
   }
   if (values === 'ignored') return {};

@@ -121,12 +121,16 @@ function loginIn(secret: string | undefined, arn: string, user: string | undefin
     fields = JSON.parse(secret);
   } catch {
     // The parser's message would quote the secret.
-    throw new DatabaseUnavailable(`The secret ${arn} is not JSON. It must have "username" and "password".`);
+    throw new DatabaseUnavailable(
+      `The secret ${arn} is not valid JSON. It must contain "username" and "password".`,
+    );
   }
   const username = user ?? fields?.['username'];
   const password = fields?.['password'];
   if (typeof username !== 'string' || typeof password !== 'string') {
-    throw new DatabaseUnavailable(`The secret ${arn} must have "username" and "password", both strings.`);
+    throw new DatabaseUnavailable(
+      `The secret ${arn} must contain "username" and "password", and both must be strings.`,
+    );
   }
   return { user: username, password };
 }
@@ -149,7 +153,7 @@ async function readSecret(arn: string, stage: 'AWSCURRENT' | 'AWSPENDING'): Prom
   } catch (error) {
     if (stage === 'AWSPENDING' && error instanceof ResourceNotFoundException) return undefined;
     throw new DatabaseUnavailable(
-      `The database secret ${arn} could not be read (${errorText(error)}). Check the function's permissions and its route to Secrets Manager.`,
+      `The database secret ${arn} could not be read (${errorText(error)}). Check the function's permissions and its network route to Secrets Manager.`,
       { cause: error },
     );
   } finally {

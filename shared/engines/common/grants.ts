@@ -20,7 +20,7 @@ const tables = [
 /** A table or sequence, by its field in an engine's `Names`. */
 export type Relation = (typeof tables)[number] | 'outboxSequence' | 'inboxSequence';
 
-/** In PostgreSQL's words. On a sequence, `USAGE` draws a number and `SELECT` lets the start check read its position. */
+/** In PostgreSQL's words. On a sequence, `USAGE` draws a number and `SELECT` lets the startup check read its position. */
 export type Privilege = 'SELECT' | 'SELECT (id)' | 'INSERT' | 'UPDATE' | 'DELETE' | 'USAGE';
 
 /** The tables and sequences that a function uses, with the privileges it needs on each. */
@@ -32,7 +32,7 @@ const version = ['SELECT'] as const;
 /** A producer reads ids to detect duplicates. It cannot read other producers' messages. */
 const producer = { outbox: ['SELECT (id)', 'INSERT'], outboxSequence: ['USAGE'] } as const;
 
-/** What each kind of function needs. The start check, `relaybox grants` and the migrate function's logins all read this. */
+/** What each kind of function needs. The startup check, `relaybox grants` and the migrate function's logins all read this. */
 export const needs: Readonly<Record<Worker, Needs>> = {
   producer,
   relay: {

@@ -2,7 +2,7 @@ import { errorText } from '../../core/error-text.ts';
 import { SchemaError } from '../../core/errors.ts';
 import type { PlainNames } from './migration/record.ts';
 
-/** The result of a start check that passed. */
+/** The result of a startup check that passed. */
 export interface SchemaReport {
   readonly version: number;
   /** The inbox has the .NET package's unique index (source, external message id), which allows only the default consumer. */
@@ -44,7 +44,7 @@ export function schemaReport(
   // This comes first, because it can hide the versions too.
   if (filtered.length > 0) {
     throw new SchemaError(
-      `Row level security can hide rows of ${filtered.join(', ')} from the login ${login}. Disable it on those tables, or exempt this login.`,
+      `Row-level security can hide rows in ${filtered.join(', ')} from the login ${login}. Disable row-level security on those tables, or exempt this login.`,
     );
   }
   const missing = files.find((_, index) => !found.versions.includes(index + 1));
@@ -60,7 +60,7 @@ export function schemaReport(
   }
   if (!legacyIdentity && !found.identity) {
     throw new SchemaError(
-      `The inbox has no unique index, so duplicates would be handled twice. Run "relaybox migrate", or ${createIdentity}`,
+      `The inbox has no unique index, so a redelivered message would be handled twice. Run "relaybox migrate", or run ${createIdentity}`,
     );
   }
   return { version: files.length, legacyIdentity };
@@ -73,7 +73,7 @@ export function migrationMissing(
   options?: ErrorOptions,
 ): SchemaError {
   return new SchemaError(
-    `The schema "${schema}" (${outboxTable}, ${inboxTable}) is missing migration ${file}. Run "relaybox migrate" or deploy the stack.`,
+    `The schema "${schema}" (tables ${outboxTable} and ${inboxTable}) is missing migration ${file}. Run "relaybox migrate" or deploy the stack.`,
     options,
   );
 }

@@ -31,7 +31,7 @@ const keys: Partial<Record<Relation, string>> = {
 };
 
 /**
- * The start check: is it safe for this login to work here? Throws `SchemaError` for a missing migration, grant, table or
+ * The startup check: is it safe for this login to work here? Throws `SchemaError` for a missing migration, grant, table or
  * key, for an untrusted owner, for row-level security, and for a sequence that was set back.
  * The doctor compares the rest of the schema.
  *

@@ -93,14 +93,14 @@ function leftover(name: string): Drift {
   return {
     severity: 'warning',
     what: `The index ${name} is invalid. It slows down writes, and queries cannot use it`,
-    todo: `Unless it is being built right now, run DROP INDEX CONCURRENTLY ${name}`,
+    todo: `Unless the index is still being built, run DROP INDEX CONCURRENTLY ${name}`,
   };
 }
 
 function* tableDrift({ kind, name, columns, key }: Expected, actual: Actual, names: Names): Iterable<Drift> {
   if (actual.unlogged) {
     yield {
-      what: `The ${kind} ${name} is unlogged, so a crash resets it`,
+      what: `The ${kind} ${name} is unlogged, so a crash would reset it`,
       repair: [`ALTER ${kind} ${name} SET LOGGED`],
     };
   }
@@ -150,7 +150,7 @@ function* columnDrift(
       `${alter} SET DEFAULT ${expected.default}`,
       ...(name === 'sequence' ? [numberRowsSql(table, expected.default)] : []),
     ];
-    yield { what: `${column} is missing its default ${expected.default}`, repair };
+    yield { what: `${column} is missing its default (${expected.default})`, repair };
   }
 }
 

@@ -79,7 +79,7 @@ async function grantStatistics(database: Database, role: string): Promise<string
     }
   }
   return [
-    "The migration login is not allowed to grant pg_read_all_stats, so the maintain function cannot see other users' long transactions",
+    "The migration login is not allowed to grant pg_read_all_stats, so the maintain function cannot see other users' long-running transactions",
   ];
 }
 

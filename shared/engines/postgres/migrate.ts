@@ -193,7 +193,7 @@ ORDER BY xact_start NULLS FIRST, age(backend_xmin) DESC LIMIT 3`,
       ? `USAGE, CREATE ON SCHEMA ${schema}`
       : `CREATE ON DATABASE ${await this.#value('quote_ident(current_database())')}`;
     return new SchemaError(
-      `The login ${login} does not have permission to migrate schema ${schema} (${errorText(cause)}). Run GRANT ${right} TO ${login}, or migrate as the tables' owner.`,
+      `The login ${login} does not have permission to migrate the schema ${schema} (${errorText(cause)}). Run GRANT ${right} TO ${login}, or run the migration as the owner of the tables.`,
       { cause },
     );
   }

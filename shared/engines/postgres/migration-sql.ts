@@ -13,8 +13,8 @@ export function migrationSql(names: Names): string {
     `${recordSql(names, version, 'complete')};`,
   ]);
   return [
-    '-- Run with psql, outside a transaction: indexes are built concurrently, and backfills commit in batches.',
-    '-- Each step is recorded right after it runs. If you use another client, make it stop at the first error.',
+    '-- Run this script with psql, outside a transaction. The script builds indexes concurrently and commits backfills in batches.',
+    '-- Each step is recorded right after it runs. If you use another client, configure it to stop at the first error.',
     String.raw`\set ON_ERROR_STOP on`,
     'SET search_path = pg_catalog, pg_temp;',
     `CREATE SCHEMA IF NOT EXISTS ${names.schema};`,
@@ -38,7 +38,7 @@ BEGIN IF refusal IS NOT NULL THEN RAISE '%', refusal; END IF; END $relaybox$;`;
 
 function sqlOf(step: Step, names: Names): string {
   const note = step.unlessLegacyIdentity
-    ? '\n-- Skip this step if the inbox has a unique index (source, external_message_id) that other programs rely on.'
+    ? '\n-- Skip this step if the inbox has a unique index on (source, external_message_id) that other programs rely on.'
     : '';
   const recorded = recordSql(names, step.version, step.name);
   const sql =

@@ -85,7 +85,7 @@ function refuseClashes({ outboxTable, inboxTable }: Required<PostgresTables>): v
   for (const [option, table] of Object.entries({ outboxTable, inboxTable })) {
     if (!taken.has(table)) continue;
     throw new ConfigurationError(
-      `${option} is "${table}". Relaybox uses that name for something else, so choose another.`,
+      `${option} is "${table}". Relaybox already uses that name for something else. Choose a different name.`,
     );
   }
   if (outboxTable === inboxTable) {
@@ -119,7 +119,7 @@ function checked(option: string, name: string): string {
   // In a migration, braces would be read as a placeholder and `$tag$` as the end of a quoted body.
   if (bytes === 0 || bytes > MAX_BYTES || /[\p{C}{}]|\$\w*\$/u.test(name)) {
     throw new ConfigurationError(
-      `${option} must be 1 to ${MAX_BYTES} bytes without control characters, braces or $…$, but is ${JSON.stringify(name)} (${bytes} bytes)`,
+      `${option} must be 1 to ${MAX_BYTES} bytes long, with no control characters, braces or dollar quotes ($…$), but is ${JSON.stringify(name)} (${bytes} bytes)`,
     );
   }
   return name;

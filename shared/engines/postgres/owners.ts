@@ -22,10 +22,10 @@ const mayHaveMigrated = `c.relkind IN ('r', 'p', 'S') AND (owner.rolcreaterole O
 export function strangersSql(objects: string, purpose: 'migrate' | 'use'): string {
   const remedy =
     purpose === 'migrate'
-      ? 'use it to run the migration, or run GRANT %2$I TO %3$I'
-      : 'and this is a table that it migrated, run GRANT CREATE ON SCHEMA %4$I TO %2$I';
+      ? ', run the migration as that role, or run GRANT %2$I TO %3$I'
+      : ' and it created this table in a migration, run GRANT CREATE ON SCHEMA %4$I TO %2$I';
   return `
-SELECT format('%s belongs to the role %I, which could use it to run code as %I. If you trust that role, ${remedy}. Otherwise drop the object.',
+SELECT format('%s belongs to the role %I, which could use this object to run code as %I. If you trust that role${remedy}. Otherwise, drop the object.',
   name, owner.rolname, me.rolname, n.nspname) AS refusal
 FROM unnest(${objects}::text[]) AS name CROSS JOIN LATERAL (
   SELECT relowner, relnamespace, relkind FROM pg_class WHERE oid = to_regclass(name)

@@ -164,5 +164,5 @@ function socketOf(client: pg.Client): Socket {
 }
 
 function closed(): DatabaseUnavailable {
-  return new DatabaseUnavailable('The connections to the database have been closed');
+  return new DatabaseUnavailable('The database connections have been closed');
 }

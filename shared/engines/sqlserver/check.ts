@@ -22,7 +22,7 @@ export type { SchemaReport } from '../common/schema-check.ts';
 const LEAST_LEVEL = 130;
 
 /**
- * The start check: is it safe for this login to work here? Throws `SchemaError` for a missing migration, grant, table or
+ * The startup check: is it safe for this login to work here? Throws `SchemaError` for a missing migration, grant, table or
  * key, for row-level security, and for a sequence that was set back. The doctor compares the rest of the schema.
  *
  * @param needed for example `needs.relay`
@@ -92,7 +92,7 @@ export function lacksKey(table: string): string {
 export function refuseLevel(level: number, database: string): void {
   if (level >= LEAST_LEVEL) return;
   throw new SchemaError(
-    `The database ${quoted(database)} is at compatibility level ${level}, but Relaybox needs ${LEAST_LEVEL} (SQL Server 2016): run ALTER DATABASE ${quoted(database)} SET COMPATIBILITY_LEVEL = ${LEAST_LEVEL} or higher`,
+    `The database ${quoted(database)} is at compatibility level ${level}, but Relaybox needs ${LEAST_LEVEL} (SQL Server 2016) or higher. Run ALTER DATABASE ${quoted(database)} SET COMPATIBILITY_LEVEL = ${LEAST_LEVEL}`,
   );
 }
 

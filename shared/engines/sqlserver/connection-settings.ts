@@ -22,7 +22,7 @@ export function resolveSettings(settings: ConnectionSettings): ResolvedHost {
   const host = resolveHost(settings, form);
   if ('iam' in host.credentials && !host.proxy) {
     throw new ConfigurationError(
-      'RDS for SQL Server accepts IAM logins only through RDS Proxy. Use a secret, or a proxy with "proxy": true.',
+      'RDS for SQL Server accepts IAM logins only through RDS Proxy. Use a secret, or connect through a proxy and set "proxy": true.',
     );
   }
   return host;

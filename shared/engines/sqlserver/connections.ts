@@ -98,7 +98,7 @@ class Connections implements SqlServerDatabase {
   }
 
   async pool(): Promise<LivingPool> {
-    if (this.#ended) throw new DatabaseUnavailable('The connections to the database have been closed.');
+    if (this.#ended) throw new DatabaseUnavailable('The database connections have been closed.');
     return await within(UNLIMITED, () => {
       this.#opening ??= this.#open(this.#options).catch((error: unknown) => {
         this.#opening = undefined;

@@ -47,7 +47,7 @@ export async function createLogin(database: Database, names: Names, login: NewLo
     .query('EXEC master.sys.sp_executesql @p1', [`GRANT VIEW SERVER STATE TO ${quoted(user)}`])
     .catch(() => {
       warnings.push(
-        'VIEW SERVER STATE could not be granted, so the maintain function cannot see long transactions',
+        'VIEW SERVER STATE could not be granted, so the maintain function cannot see long-running transactions',
       );
     });
   return warnings;

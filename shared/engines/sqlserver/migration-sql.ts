@@ -15,8 +15,8 @@ export function migrationSql(names: Names): string {
     completed(version, steps, names),
   ]);
   return [
-    '-- Run with sqlcmd or Management Studio, outside a transaction. Safe to run again.',
-    '-- On Enterprise, ONLINE = ON builds the indexes without blocking writes.',
+    '-- Run this script with sqlcmd or Management Studio, outside a transaction. You can safely run it more than once.',
+    '-- On Enterprise Edition, ONLINE = ON builds the indexes without blocking writes.',
     sessionOptions,
     'SET XACT_ABORT ON;',
     'GO',
@@ -36,7 +36,7 @@ ${recordSql(names, version, 'complete')}`;
 
 function printed(step: Step, names: Names): string {
   const note = step.unlessLegacyIdentity
-    ? '\n-- Skip this step if the inbox has a unique index (Source, ExternalMessageId) that other programs rely on.'
+    ? '\n-- Skip this step if the inbox has a unique index on (Source, ExternalMessageId) that other programs rely on.'
     : '';
   return `-- ${stepKey(step)}${note}\n${stepBatch(step, names)}`;
 }

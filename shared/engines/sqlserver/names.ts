@@ -179,13 +179,13 @@ function checked(option: string, name: string): string {
   // Control characters and lone surrogates can't be names; braces would be read as a migration's placeholder.
   if (name.length === 0 || name.length > MAX_LENGTH || /[\p{C}{}]/u.test(name)) {
     throw new ConfigurationError(
-      `${option} must be 1 to ${MAX_LENGTH} characters without control characters or braces, but is ${JSON.stringify(name)} (${name.length} characters)`,
+      `${option} must be 1 to ${MAX_LENGTH} characters long, with no control characters or braces, but is ${JSON.stringify(name)} (${name.length} characters)`,
     );
   }
   // "dbo.OutboxMessages" and "[OutboxMessages]" are common mistakes, and would be taken literally.
   if (/[.[\]]/.test(name)) {
     throw new ConfigurationError(
-      `${option} must be a name without dots or brackets, but is ${JSON.stringify(name)}. Set the schema with the "schema" option.`,
+      `${option} must be a name without dots or brackets, but is ${JSON.stringify(name)}. To specify a schema, use the "schema" option.`,
     );
   }
   return name;

@@ -129,7 +129,7 @@ function executorOf(tx: SqlServerProducerTransaction): SqlExecutor {
     // A pool also makes requests, but they run outside the caller's transaction.
     if ('connecting' in tx || !('commit' in tx)) {
       throw new ConfigurationError(
-        'outbox.add was given an mssql ConnectionPool, whose requests do not share a transaction: pass the Transaction',
+        'outbox.add was given an mssql ConnectionPool, whose requests do not share a transaction. Pass the Transaction instead',
       );
     }
     return { query: (text, values) => runRequest(tx.request(), text, values) };
@@ -151,7 +151,11 @@ function refuseLong(row: OutboxRow): void {
   for (const [field, most] of Object.entries(columns)) {
     const length = row[field as keyof typeof columns]?.length ?? 0;
     if (length > most) {
-      throw new MessageRefused(field, `at most ${most} UTF-16 code units on SQL Server`, `${length} of them`);
+      throw new MessageRefused(
+        field,
+        `at most ${most} UTF-16 code units on SQL Server`,
+        `${length} code units`,
+      );
     }
   }
 }

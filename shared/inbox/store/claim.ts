@@ -55,7 +55,7 @@ export interface ClaimStatements extends Pick<InboxStore, 'markAvailable'> {
 
 /** The reason in the history of an attempt that never reported back. */
 export const LEASE_EXPIRED =
-  'The lease expired: the function was killed or frozen, or lost its database connection';
+  'The lease expired: the function was killed or frozen, or it lost its database connection';
 
 const NOTE_EVERY_MS = 60_000;
 const POLICY_BATCH = 200;
@@ -178,7 +178,7 @@ function probeStart({ failures, lowest, highest }: DriverRow): string | undefine
 
 /** The reason stored with a message that used up its attempts by losing leases. */
 export function killedReason(lostLeases: number): string {
-  return `The function was killed or frozen while handling this message: its lease ran out ${lostLeases === 1 ? 'once' : `${lostLeases} times`}. Look for an out-of-memory error, a timeout or a process exit.`;
+  return `The function was killed or frozen while handling this message: the lease expired ${lostLeases === 1 ? 'once' : `${lostLeases} times`}. Look for an out-of-memory error, a timeout or a process exit.`;
 }
 
 function runsAlone(row: DriverRow): boolean {

@@ -22,7 +22,11 @@ export function storableRow(row: NewInboxRow, n: number, { unit, lengthOf }: Mea
       throw new MessageRefused(field, `at most ${limit} ${unit}`, `${lengthOf(text)} ${unit}`);
     }
     if (!unstorable(text)) return text;
-    throw new MessageRefused(field, 'free of NUL characters and lone surrogates', 'text that contains one');
+    throw new MessageRefused(
+      field,
+      'free of NUL characters and lone surrogates',
+      'text that contains such a character',
+    );
   }
   const { headers, correlationId, partitionKey, failedReason } = row;
   return {

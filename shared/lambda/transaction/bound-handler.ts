@@ -63,7 +63,7 @@ export function boundHandler<Payload, Tx>(
         if (incomplete) throw incomplete;
         return returned;
       } finally {
-        scope?.close('the handler has thrown');
+        scope?.close('the handler has thrown an error');
       }
     },
   };

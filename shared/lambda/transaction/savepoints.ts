@@ -4,14 +4,15 @@ import type { TransactionScope } from './scope.ts';
 /** What the application asks for. */
 export type Control = 'begin' | 'commit' | 'rollback';
 
-const LEFT_OPEN = 'The handler returned inside a nested transaction: commit it or roll it back first';
+const LEFT_OPEN =
+  'The handler returned while a nested transaction was still open. Commit or roll back the nested transaction before you return';
 const TANGLED =
-  'A nested transaction rolled back while other statements were running, which would undo those statements too. Run them one after the other';
+  'A nested transaction tried to roll back while other statements were running. The rollback would have undone those statements too. Do not run other statements in parallel with a nested transaction';
 
 /** The error for a statement that would end the transaction. */
 export function controlRefused(words: string): TransactionError {
   return new TransactionError(
-    `${words.toUpperCase()} was refused: Relaybox manages this transaction so that your writes and messages commit together. Throw to roll back. To nest a transaction, begin and end it with separate tx.query() calls`,
+    `${words.toUpperCase()} was refused: Relaybox manages this transaction so that your writes and messages commit together. To roll back, throw an error. To nest a transaction, put each statement that begins or ends it in its own tx.query() call`,
   );
 }
 

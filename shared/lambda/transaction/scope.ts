@@ -67,7 +67,7 @@ export class TransactionScope<Tx> {
     for (const statement of this.#pending) statement.catch(ignore);
     const problem =
       this.pending > 0
-        ? 'A statement was still running when the handler returned: await every statement and every outbox.add'
+        ? 'A statement was still running when the handler returned. Await every statement and every call to outbox.add'
         : this.problem;
     return problem === undefined ? undefined : new TransactionError(`${problem}. Nothing was committed`);
   }

@@ -40,7 +40,7 @@ export class UnitOfWork<Tx> {
 
   /** Never rejects. Returns an error if the handler ended the transaction itself, so that some work may be committed. */
   async rollback(): Promise<TransactionError | undefined> {
-    const reason = 'the invocation failed, and it was rolled back';
+    const reason = 'it was rolled back because the invocation failed';
     // A ROLLBACK would wait behind a running statement. Closing the connection does not.
     if (this.scope.pending > 0) this.abandon(reason);
     if (this.scope.closed) return undefined;

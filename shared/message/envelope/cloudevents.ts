@@ -55,6 +55,6 @@ function decode(field: string, base64: unknown): string {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(Buffer.from(digits, 'base64'));
   } catch {
-    throw new Rejected('its data is binary, but a payload must be text. Convert it in a mapping');
+    throw new Rejected('its data is binary, but a payload must be text. Use a mapping to convert it');
   }
 }

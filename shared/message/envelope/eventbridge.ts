@@ -37,20 +37,20 @@ export function toEventBridge(
   const detailType = message.messageType;
   if (detailType.length > eventBridgeDetailType) {
     throw new Rejected(
-      `the message type has ${detailType.length} characters, and the limit for a detail type is ${eventBridgeDetailType}`,
+      `the message type has ${detailType.length} characters, but EventBridge's DetailType limit is ${eventBridgeDetailType}`,
     );
   }
-  if (detailType === '') throw new Rejected('the message type is empty, and EventBridge needs a detail type');
+  if (detailType === '') throw new Rejected('the message type is empty, but EventBridge needs a DetailType');
   const detail = detailOf(message, source);
   const levels = nesting(detail);
   if (levels > LEVELS) {
     throw new Rejected(
-      `the payload makes the detail ${levels} levels deep, but EventBridge allows only ${LEVELS}`,
+      `with this payload, the event detail is nested ${levels} levels deep, but EventBridge allows only ${LEVELS}`,
     );
   }
   const bytes = Buffer.byteLength(source) + Buffer.byteLength(detailType) + Buffer.byteLength(detail);
   if (bytes > eventBridgeBytes) {
-    throw new Rejected(`the message is ${bytes} bytes on EventBridge, and the limit is ${eventBridgeBytes}`);
+    throw new Rejected(`the EventBridge event is ${bytes} bytes, but the limit is ${eventBridgeBytes}`);
   }
   return { source, detailType, detail, bytes };
 }
@@ -73,7 +73,7 @@ export function fromDetail(detail: JsonObject, text: string): Candidate | undefi
   const { relaybox: mark, encoding, headers = {}, ...facts } = asObject(detail['metadata']) ?? {};
   if (mark === undefined) return undefined;
   if (mark !== MARK)
-    throw new Rejected(`its metadata.relaybox is not "${MARK}", the only format that this version reads`);
+    throw new Rejected(`its metadata.relaybox is not "${MARK}", the only format this release can read`);
   if (!asObject(headers)) throw new Rejected('its metadata.headers is not an object');
   const { id, type, source, correlationId, partitionKey, traceparent, hops } = facts;
   const known = { id, type, source, correlationId, partitionKey, traceparent, hops };
@@ -83,7 +83,7 @@ export function fromDetail(detail: JsonObject, text: string): Candidate | undefi
 function payloadOf({ data }: JsonObject, text: string, encoding: unknown): string {
   if (encoding === undefined) return memberText(text, 'data') ?? 'null';
   if (encoding === 'text' && typeof data === 'string') return data;
-  throw new Rejected('its metadata.encoding must be absent, or "text" with a string as data');
+  throw new Rejected('its metadata.encoding must be "text" if set, and data must then be a string');
 }
 
 function detailOf(message: OutgoingMessage, source: string): string {

@@ -79,7 +79,7 @@ function call(mapping: Mapping, record: SqsRecord, opened: Opened): readonly unk
   if (!list.some((each) => each instanceof Promise)) return list;
   // An unhandled rejection would end the process.
   void Promise.allSettled(list);
-  throw new Rejected('the mapping returned a promise, but it must be synchronous');
+  throw new Rejected('the mapping must be synchronous, but it returned a promise');
 }
 
 function toCandidate(mapped: unknown, original: ReadMessage | undefined): Candidate {

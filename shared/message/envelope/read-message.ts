@@ -62,7 +62,7 @@ function optional(what: string, value: unknown, limit: number): string | null {
   if (typeof value !== 'string')
     throw new Rejected(`its ${what} must be a string, but is of type ${typeof value}`);
   if (value.length > limit && characters(value) > limit) {
-    throw new Rejected(`its ${what} has ${characters(value)} characters, and the limit is ${limit}`);
+    throw new Rejected(`its ${what} has ${characters(value)} characters, but the limit is ${limit}`);
   }
   return exact(`its ${what}`, value);
 }
@@ -87,7 +87,5 @@ function toHeaders(candidate: Candidate): Headers {
 function exact(what: string, text: string): string {
   if (!unstorable(text)) return text;
   const nul = text.indexOf('\0');
-  throw new Rejected(
-    `${what} contains ${nul >= 0 ? `a NUL at position ${nul}` : 'half of a surrogate pair'}`,
-  );
+  throw new Rejected(`${what} contains ${nul >= 0 ? `a NUL at position ${nul}` : 'a lone surrogate'}`);
 }

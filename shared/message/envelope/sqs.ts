@@ -36,7 +36,7 @@ export function toSqs(message: OutgoingMessage, options: SqsTarget): SqsEnvelope
   const bytes = sizeOf(body, attributes);
   if (bytes > maxBytes) {
     throw new Rejected(
-      `the message is ${bytes} bytes on ${broker}, and the limit is ${maxBytes} (the payload is ${Buffer.byteLength(body)})`,
+      `the ${broker} message is ${bytes} bytes, but the limit is ${maxBytes} (the payload is ${Buffer.byteLength(body)} bytes)`,
     );
   }
   const { partitionKey, id, replay } = message;
@@ -54,7 +54,7 @@ export function toSqs(message: OutgoingMessage, options: SqsTarget): SqsEnvelope
 /** Reads a message that has Relaybox's attributes. */
 export function fromSqs(attributes: Headers, body: string): Candidate {
   const headers = parseObject(attributes[names.headers] ?? '{}');
-  if (!headers) throw new Rejected(`its attribute ${names.headers} is not a JSON object`);
+  if (!headers) throw new Rejected(`its ${names.headers} attribute is not a JSON object`);
   const facts = attributeNames.map(([fact, name]) => [fact, attributes[name] ?? headers[name]]);
   return { ...Object.fromEntries(facts), payload: body, headers };
 }
@@ -77,7 +77,7 @@ function bodyOf(payload: string, broker: string): string {
   if (isJson(payload)) return escapeNoncharacters(payload);
   const position = [...payload].findIndex(unsendable);
   throw new Rejected(
-    `the payload contains ${firstUnsendable(payload)} at position ${position}, which SQS does not accept. Send JSON, which can escape it`,
+    `the payload contains ${firstUnsendable(payload)} at position ${position}. SQS does not accept this character. To escape it, use a JSON payload`,
   );
 }
 

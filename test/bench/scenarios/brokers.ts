@@ -72,7 +72,7 @@ export const scenario: Scenario = async (bench) => {
       },
     );
     bench.goal(
-      `Relay ÷ the SDK alone, ${title}`,
+      `Rate of publishing to ${name} (${ms} ms of added latency): the relay ÷ the SDK alone`,
       ratio(rates.Relaybox, rates['The SDK alone']),
       'at least',
       goal,

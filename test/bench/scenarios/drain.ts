@@ -27,28 +27,33 @@ export const scenario: Scenario = async (bench) => {
   );
   const { 'Relaybox, rows kept': kept, 'Relaybox, rows deleted': deleted } = rates;
   bench.goal(
-    'Drain rate ÷ its statements alone',
+    'Drain rate: the relay ÷ its statements alone',
     ratio(kept, rates['Its statements alone, rows kept']),
     'at least',
     0.85,
   );
   bench.goal(
-    'Drain rate, rows deleted ÷ graphile-worker',
+    'Drain rate: the relay (deleting rows) ÷ graphile-worker',
     ratio(deleted, rates['graphile-worker']),
     'at least',
     1.3,
   );
-  bench.goal('Drain rate, rows deleted ÷ pg-boss', ratio(deleted, rates['pg-boss']), 'at least', 1.6);
+  bench.goal(
+    'Drain rate: the relay (deleting rows) ÷ pg-boss',
+    ratio(deleted, rates['pg-boss']),
+    'at least',
+    1.6,
+  );
   for (const keys of ['10 keys', '1,000 keys', 'one key per message'] as const) {
     bench.goal(
-      `Drain rate with ${keys} ÷ no keys`,
+      `Drain rate: ${keys} ÷ no keys`,
       ratio(rates[`Relaybox, rows kept, ${keys}`], kept),
       'at least',
       0.9,
     );
   }
   bench.goal(
-    'Drain rate of four relays ÷ one',
+    'Drain rate: four relays ÷ one relay',
     ratio(rates['Relaybox, rows kept, four relays'], kept),
     'at least',
     1,

@@ -45,7 +45,7 @@ export const scenario: Scenario = async (bench) => {
     { Relaybox: () => measure('relay', IMPORT), 'pg and the SQS client': () => measure('drivers', IMPORT) },
   );
   bench.goal(
-    'Import time of the relay ÷ pg and the SQS client',
+    'Import time: the relay ÷ only pg and the SQS client',
     ratio(imports.Relaybox, imports['pg and the SQS client']),
     'at most',
     1.15,
@@ -68,5 +68,5 @@ export const scenario: Scenario = async (bench) => {
     RELAYBOX_DESTINATIONS: JSON.stringify({ orders: { type: 'sqs', url: queue.url } }),
   });
   assert.equal((await sqs.depth(queue)).ready, messages);
-  bench.goal('Peak resident MB of a 128 MB relay with a backlog of 1 MiB messages', peak, 'at most', 128);
+  bench.goal('Peak resident memory (MB) of a 128 MB relay draining 1 MiB messages', peak, 'at most', 128);
 };

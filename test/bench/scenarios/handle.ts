@@ -54,14 +54,14 @@ export const scenario: Scenario = async (bench) => {
     },
   );
   bench.goal(
-    'Rate of inboxHandler ÷ bare transactions',
+    'Handling rate: inboxHandler ÷ bare transactions',
     ratio(inbox.Relaybox, inbox[BARE]),
     'at least',
     0.75,
   );
   for (const keys of ['50 keys', '5,000 keys'] as const) {
     const value = ratio(inbox[`Relaybox, ${keys}`], inbox[BARE]);
-    bench.goal(`Rate of inboxHandler with ${keys} ÷ bare transactions`, value, 'at least', 0.55);
+    bench.goal(`Handling rate: inboxHandler with ${keys} ÷ bare transactions`, value, 'at least', 0.55);
   }
 
   const consumer = sqsConsumer({ settings, source: 'shop' }, ({ id }, { tx }) => insertInvoice(tx, id));
@@ -81,7 +81,7 @@ export const scenario: Scenario = async (bench) => {
     },
   );
   bench.goal(
-    'Rate of sqsConsumer ÷ bare transactions',
+    'Handling rate: sqsConsumer ÷ bare transactions',
     ratio(direct.Relaybox, direct[BARE]),
     'at least',
     0.75,

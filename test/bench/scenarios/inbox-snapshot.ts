@@ -31,7 +31,7 @@ export const scenario: Scenario = async (bench) => {
     { [FREE]: rate(free), [HELD]: rate(held) },
   );
   bench.goal(
-    'Rate of inboxHandler with a held snapshot ÷ without',
+    'Handling rate of inboxHandler: with a held snapshot ÷ without one',
     ratio(rates[HELD], rates[FREE]),
     'at least',
     0.7,
@@ -41,7 +41,7 @@ export const scenario: Scenario = async (bench) => {
     { [FREE]: free.latency, [HELD]: held.latency },
   );
   bench.goal(
-    'Time to handle one message with a held snapshot ÷ without',
+    'Time to handle one message: with a held snapshot ÷ without one',
     ratio(times[HELD], times[FREE]),
     'at most',
     2,
@@ -57,7 +57,7 @@ export const scenario: Scenario = async (bench) => {
     { [FREE]: rate(free, 10), [HELD]: rate(held, 10) },
   );
   bench.goal(
-    'Rate of inboxHandler on ten busy keys with a held snapshot ÷ without',
+    'Handling rate of inboxHandler on ten busy keys: with a held snapshot ÷ without one',
     ratio(keyed[HELD], keyed[FREE]),
     'at least',
     0.7,

@@ -27,9 +27,9 @@ export const scenario: Scenario = async (bench) => {
       "The .NET package's method": bytes(await rowByRow(bench)),
     },
   );
-  bench.goal('Bytes of log per message, rows kept', median(written['Relaybox, rows kept']), 'at most', 900);
+  bench.goal('WAL bytes per message (keeping rows)', median(written['Relaybox, rows kept']), 'at most', 900);
   bench.goal(
-    'Bytes of log per message, rows deleted',
+    'WAL bytes per message (deleting rows)',
     median(written['Relaybox, rows deleted']),
     'at most',
     120,

@@ -20,7 +20,7 @@ export const scenario: Scenario = async (bench) => {
     },
   );
   bench.goal(
-    `Time of an outbox claim with ${rows} ÷ none`,
+    `Outbox claim time with ${rows} ÷ with no history`,
     ratio(times['Relaybox, with history'], times['Relaybox, empty']),
     'at most',
     1.15,

@@ -50,6 +50,6 @@ export const scenario: Scenario = async (bench) => {
     sweeps.push(await invoke({}));
   }
   bench.goal('Round trips before a warm relay sends one message', median(beforeSend), 'at most', 3);
-  bench.goal('Round trips of that whole invocation', median(inAll), 'at most', 6);
-  bench.goal('Round trips of an empty sweep', median(sweeps), 'at most', 2);
+  bench.goal('Round trips in the whole invocation', median(inAll), 'at most', 6);
+  bench.goal('Round trips in an empty sweep', median(sweeps), 'at most', 2);
 };

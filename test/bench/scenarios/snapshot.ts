@@ -20,7 +20,12 @@ export const scenario: Scenario = async (bench) => {
     { title: 'Draining while a report runs', unit: 'messages/s' },
     { [FREE]: drainRate(free, messages), [HELD]: drainRate({ ...held, fill }, messages) },
   );
-  bench.goal('Drain rate with a snapshot held ÷ without', ratio(rates[HELD], rates[FREE]), 'at least', 0.7);
+  bench.goal(
+    'Drain rate: with a held snapshot ÷ without one',
+    ratio(rates[HELD], rates[FREE]),
+    'at least',
+    0.7,
+  );
 
   const oneMessage =
     ({ admin, drain }: typeof free) =>
@@ -36,5 +41,10 @@ export const scenario: Scenario = async (bench) => {
     { title: 'One message after that drain', unit: 'ms' },
     { [FREE]: oneMessage(free), [HELD]: oneMessage(held) },
   );
-  bench.goal('One message with a snapshot held ÷ without', ratio(times[HELD], times[FREE]), 'at most', 2);
+  bench.goal(
+    'Time to publish one message: with a held snapshot ÷ without one',
+    ratio(times[HELD], times[FREE]),
+    'at most',
+    2,
+  );
 };

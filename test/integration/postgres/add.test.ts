@@ -131,7 +131,7 @@ describe('outside a transaction, add is refused and writes nothing', () => {
   ])('%s', async (_, executor) => {
     await client.query('COMMIT');
     for (const given of [[message()], [message(), message()]]) {
-      await expect(outbox.add(executor(), given)).rejects.toThrow('without a transaction');
+      await expect(outbox.add(executor(), given)).rejects.toThrow('with no open transaction');
     }
     expect(await rows()).toEqual([]);
   });

@@ -24,7 +24,7 @@ afterAll(async () => {
   await db.drop();
 });
 
-test("a handler's start check takes two queries", async () => {
+test("a handler's startup check takes two queries", async () => {
   let queries = 0;
   const counting = {
     query: (text: string, values?: unknown[]) => {

@@ -98,7 +98,7 @@ test.each<[string, RegExp, Worker?]>([
     /relaybox_in_transaction is missing its check constraint/,
   ],
   ['ALTER TABLE outbox_messages DROP COLUMN parked', /column parked .* is missing/],
-  ['ALTER TABLE inbox_messages ALTER state SET DEFAULT 2', /column state .* is missing its default 0/],
+  ['ALTER TABLE inbox_messages ALTER state SET DEFAULT 2', /column state .* is missing its default \(0\)/],
   ['ALTER TABLE inbox_messages ALTER consumer DROP NOT NULL', /column consumer .* is missing its NOT NULL/],
   [
     'DROP INDEX ix_outbox_messages_ended; CREATE INDEX ix_outbox_messages_ended ON outbox_messages (processed_at_utc) WHERE state IN (2, 3)',
@@ -178,12 +178,12 @@ test('functions that are already warm notice a dropped key, instead of running d
 
 describe('row-level security', () => {
   test.each(['outbox_messages', 'inbox_messages', 'inbox_keys', 'outbox_lanes', 'relaybox_schema_version'])(
-    'on %s is named by the start check, health and the doctor, unless a policy shows every row',
+    'on %s is named by the startup check, health and the doctor, unless a policy shows every row',
     async (table) => {
       const user = `filtered_${process.pid}`;
       await admin.createLogin({ for: ['maintain'], user, password: 'x' });
       const worker = postgresAdmin.connect({ url: urlAs(url, user, 'x') }, {}, {});
-      const named = new RegExp(`Row level security.*${table}`);
+      const named = new RegExp(`Row-level security.*${table}`);
       try {
         await pool.query(`ALTER TABLE ${table} ENABLE ROW LEVEL SECURITY`);
         await expect(worker.check()).rejects.toThrow(named);

@@ -156,7 +156,9 @@ test('another migration that does not end is named', async () => {
   await other.query(`SELECT pg_advisory_lock(hashtextextended($1, 0))`, [
     `relaybox migrate ${names.plain.schema}`,
   ]);
-  await expect(migrate(db.pool, names, { waitSeconds: 0.2 })).rejects.toThrow(/another migration of schema/);
+  await expect(migrate(db.pool, names, { waitSeconds: 0.2 })).rejects.toThrow(
+    /another migration of the schema/,
+  );
   other.release(true);
 });
 
@@ -201,7 +203,7 @@ test('a schema whose tables have other names, or that a newer release made, is r
   await db.pool.query(
     `INSERT INTO ${names.version} SELECT 99, 'complete', 'outbox_messages', 'inbox_messages'`,
   );
-  await expect(migrate(db.pool, names)).rejects.toThrow(/newer Relaybox/);
+  await expect(migrate(db.pool, names)).rejects.toThrow(/newer release of Relaybox/);
 });
 
 test('tables beyond the stated size are refused, with the command to run by hand', async () => {
@@ -252,7 +254,7 @@ test('a login that may not create is told the grant, and can migrate once it has
       expect(error).toBeInstanceOf(SchemaError);
       const { message } = error as SchemaError;
       expect(message).toContain(
-        `The login ${role} does not have permission to migrate schema "${names.plain.schema}"`,
+        `The login ${role} does not have permission to migrate the schema "${names.plain.schema}"`,
       );
       await db.pool.query(/Run (GRANT .* TO \S+),/.exec(message)?.[1] ?? 'SELECT no grant in the message');
       expect((await migrate(pool, names)).pending).toEqual([]);

@@ -117,7 +117,7 @@ test('neither does the command line or the console', async ({ onTestFinished }) 
   }
 });
 
-test('neither does a store or a start check on a plain pg.Pool', async ({ onTestFinished }) => {
+test('neither does a store or a startup check on a plain pg.Pool', async ({ onTestFinished }) => {
   const pool = new pg.Pool({ connectionString: url, max: 1 });
   onTestFinished(() => pool.end());
   await db.clear();

@@ -133,7 +133,9 @@ test('a loop ends at the hop limit', async () => {
 test('a consumer with a catalogue leaves a record of another type on the queue', async () => {
   const event = sqsEvent({ messageType: 'toString', payload: { n: '1' } });
   expect((await sqsConsumer({ messages }, note)(event, box.context())).batchItemFailures).toHaveLength(1);
-  expect(box.logs).toContainEqual(expect.objectContaining({ reason: 'its message type is not in messages' }));
+  expect(box.logs).toContainEqual(
+    expect.objectContaining({ reason: 'The message type is not listed in the "messages" option' }),
+  );
 });
 
 test.each([sqsEvent, snsEvent, eventBridgeEvent])('a message survives %o', async (event) => {
@@ -153,7 +155,7 @@ test('mistakes in a test are named', async () => {
   const consumers = [sqsConsumer({ messages }, note), sqsConsumer({ messages }, note)];
   await place({}, box.context());
   await expect(box.runUntilIdle({ consumers })).rejects.toThrow('the same consumer name');
-  await expect(box.deliver(note, 'placed', { n: '1' })).rejects.toThrow('made by inboxHandler()');
+  await expect(box.deliver(note, 'placed', { n: '1' })).rejects.toThrow('created with inboxHandler()');
   await expect(
     box.deliver(
       inboxHandler({ messageType: 'x' }, () => {}),

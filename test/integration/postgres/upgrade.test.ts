@@ -32,7 +32,7 @@ beforeAll(async () => {
       CASE WHEN n % 5 = 2 THEN now() END
     FROM generate_series(1, 5000) n`);
   await db.pool.query(legacySchema);
-  before = await evidence();
+  before = await fingerprint();
 
   let migrating = true;
   const writing = (async () => {
@@ -58,7 +58,7 @@ async function insertAsDotNetDoes(payload: string): Promise<void> {
 }
 
 /** The file a table is in, and a digest of every row it had before. */
-async function evidence(): Promise<Record<string, unknown>> {
+async function fingerprint(): Promise<Record<string, unknown>> {
   const { rows } = await db.pool.query(`
     SELECT pg_relation_filenode('outbox_messages') AS outbox_file, pg_relation_filenode('inbox_messages') AS inbox_file,
       (SELECT count(*) || ' ' || sum(hashtextextended(id::text || payload || state || created_at_utc || retry_count, 0))
@@ -75,7 +75,7 @@ async function one(text: string): Promise<Record<string, unknown>> {
 
 describe('a legacy table with a million rows', () => {
   test('is not rewritten, and loses no row', async () => {
-    expect(await evidence()).toEqual(before);
+    expect(await fingerprint()).toEqual(before);
     expect(String(before['outbox'])).toMatch(/^1000000 /);
     await checkSchema(db.pool, names);
   });

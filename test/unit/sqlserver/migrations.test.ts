@@ -135,7 +135,9 @@ describe('migrations for SQL Server', () => {
     expect(steps.filter(({ unlessLegacyIdentity }) => unlessLegacyIdentity).map(({ name }) => name)).toEqual([
       'inbox identity',
     ]);
-    expect(printed).toContain('Skip this step if the inbox has a unique index (Source, ExternalMessageId)');
+    expect(printed).toContain(
+      'Skip this step if the inbox has a unique index on (Source, ExternalMessageId)',
+    );
   });
 
   it('write old rows in batches too small for a table lock', () => {

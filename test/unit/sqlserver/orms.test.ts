@@ -57,7 +57,7 @@ test.each(['Kysely', 'Knex'])('%s cannot roll back a transaction while a later o
       await Promise.allSettled([first]);
     });
   };
-  await expect(sent(work)).rejects.toThrow('would undo those statements too');
+  await expect(sent(work)).rejects.toThrow('would have undone those statements too');
 });
 
 test('BEGIN TRANSACTION through tx.query opens a savepoint', async () => {

@@ -56,7 +56,7 @@ describe('the outbox on SQL Server', () => {
     const executor = {
       query: () => Promise.reject(Object.assign(new Error('x'), { number: NO_TRANSACTION })),
     };
-    await expect(sqlServerOutbox().add(executor, message)).rejects.toThrow(/without a transaction/);
+    await expect(sqlServerOutbox().add(executor, message)).rejects.toThrow(/with no open transaction/);
   });
 
   it('refuses what has more code units than its column, though not more characters', async () => {

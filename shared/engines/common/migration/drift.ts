@@ -25,13 +25,13 @@ export function findingOf({ what, todo, severity }: Drift): Found {
 /** A sequence that was set back, usually by a restore or by logical replication. */
 export function sequenceBehind(sequence: string, stored: unknown, repair: string): Drift {
   return {
-    what: `The sequence ${sequence} is behind the stored value ${stored}, so new messages overtake older ones`,
+    what: `The sequence ${sequence} is behind a value that is already in use (${stored}), so new messages overtake older ones`,
     repair: [repair],
-    todo: `Run "relaybox migrate", or ${repair}`,
+    todo: `Run "relaybox migrate", or run ${repair}`,
   };
 }
 
-/** Fails the start check on the first drift, if there is one. */
+/** Fails the startup check on the first drift, if there is one. */
 export function refuseDrift([first]: readonly Drift[]): void {
   if (first) throw new SchemaError(`${first.what}. ${findingOf(first).todo}`);
 }

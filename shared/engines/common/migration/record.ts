@@ -14,13 +14,13 @@ export function recordedSteps(
   const other = rows.find((row) => row['outbox'] !== outboxTable || row['inbox'] !== inboxTable);
   if (other !== undefined) {
     throw new SchemaError(
-      `The schema "${schema}" is already set up for the tables "${other['outbox']}" and "${other['inbox']}". Use those names, or another schema.`,
+      `The schema "${schema}" is already set up for the tables "${other['outbox']}" and "${other['inbox']}". Use those table names, or choose another schema.`,
     );
   }
   const newest = Number(rows[0]?.['version'] ?? 0);
   if (newest > known) {
     throw new SchemaError(
-      `The schema is at version ${newest}, which comes from a newer Relaybox. This release supports up to version ${known}. Deploy the newer release.`,
+      `The schema was migrated to version ${newest} by a newer release of Relaybox. This release supports schema versions up to ${known}. Deploy the newer release.`,
     );
   }
   return new Set(rows.map((row) => `${row['version']} ${row['step']}`));

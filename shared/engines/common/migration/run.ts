@@ -67,7 +67,7 @@ export interface Migration {
 export const DEFAULT_WAIT_SECONDS = 60;
 
 /**
- * Brings the tables to this build's version, then repairs whatever was changed by hand. It is safe to run twice, twice at
+ * Brings the tables to this build's version, then repairs any changes made by hand. It is safe to run twice, twice at
  * once, and again after being killed.
  */
 export async function runMigration(migration: Migration, options: MigrateOptions): Promise<MigrationReport> {
@@ -111,7 +111,7 @@ async function lockAndPrepare(
 ): Promise<void> {
   if (await migration.lock(waitSeconds)) return await migration.prepare();
   throw new SchemaError(
-    `Waited ${waitSeconds} s for another migration of schema "${migration.plain.schema}". Let it finish, or end its session (see ${migration.lockHint}).`,
+    `Timed out after ${waitSeconds} s waiting for another migration of the schema "${migration.plain.schema}" to finish. Give that migration more time, or end its session (see ${migration.lockHint}).`,
   );
 }
 
@@ -162,6 +162,6 @@ async function blocked(migration: Migration, name: string, waitSeconds: number):
 function refuseHuge(rows: number, { maxRows = 50_000_000 }: MigrateOptions): void {
   if (rows <= maxRows) return;
   throw new SchemaError(
-    `The outbox and the inbox have about ${Math.round(rows)} rows, and the limit for migrating during a deployment is ${maxRows}. Run "relaybox migrate --max-rows ${Math.ceil(rows * 1.2)}" at a quiet time, then deploy again.`,
+    `The outbox and the inbox have about ${Math.round(rows)} rows in total, but the limit for migrating during a deployment is ${maxRows}. Run "relaybox migrate --max-rows ${Math.ceil(rows * 1.2)}" at a quiet time, then deploy again.`,
   );
 }

@@ -31,7 +31,7 @@ SELECT coalesce((SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()), fals
 
 function* ofConnection(row: Row): Iterable<Found> {
   if (row.flag('standby')) {
-    yield problem('This server is a standby, so it does not accept writes.', "Use the writer's endpoint.");
+    yield problem('This server is a standby, so it does not accept writes.', 'Use the writer endpoint.');
   }
   if (!row.flag('ssl') && !row.flag('local')) yield unencrypted;
   yield* crowded(row);
@@ -55,22 +55,23 @@ SELECT (SELECT coalesce(json_agg(s), '[]') FROM (
 function* ofOldSnapshots(row: Row): Iterable<Found> {
   for (const { pid, user, application, state, seconds } of row.raw('old') as Record<string, unknown>[]) {
     yield warning(
-      `Session ${pid} of ${user} (${application || 'unnamed'}, ${state}) has had a transaction open for ${seconds} s. Vacuum cannot remove dead rows, so reads slow down.`,
-      `Find out what it is doing. To end it, run SELECT pg_terminate_backend(${pid})`,
+      `Session ${pid} (user ${user}, application ${application || 'unnamed'}, ${state}) has had a transaction open for ${seconds} s. This prevents vacuum from removing dead rows, so reads get slower.`,
+      `Find out what the session is doing. To terminate the session, run SELECT pg_terminate_backend(${pid})`,
     );
   }
   const [prepared, slots, hidden] = [row.number('prepared'), row.textOrNull('slots'), row.number('hidden')];
   if (prepared > 0) {
     const what = `${plural(prepared, 'prepared transaction is', 'prepared transactions are')} older than five minutes.`;
-    yield warning(what, 'Check pg_prepared_xacts, and commit or roll back each one.');
+    yield warning(what, 'Check pg_prepared_xacts, and commit or roll back each of these transactions.');
   }
   if (slots !== null) {
-    const todo = 'Restart their consumers, or drop them with pg_drop_replication_slot.';
+    const todo =
+      'Restart the clients that read from these slots, or drop the slots with pg_drop_replication_slot.';
     yield warning(`Unused replication slots are holding back vacuum: ${slots}.`, todo);
   }
   if (hidden > 0) {
     const what = `This login cannot see the age of ${plural(hidden, 'open transaction')} belonging to other users.`;
-    yield { severity: 'unknown', what, todo: 'Grant it the pg_read_all_stats role.' };
+    yield { severity: 'unknown', what, todo: 'Grant this login the pg_read_all_stats role.' };
   }
 }
 
@@ -89,14 +90,14 @@ SELECT (SELECT has_schema_privilege('public', oid, 'CREATE') FROM pg_namespace W
 
 function* ofSearchPath(row: Row): Iterable<Found> {
   const risk =
-    "Relaybox ignores the search_path, but your own SQL could call functions or operators in that schema, which would run with your login's privileges.";
+    "Relaybox ignores the search_path, but your own SQL could call functions or operators in the public schema. Those functions and operators would run with your login's privileges.";
   if (row.flag('writable')) {
     const what = `Any user can create functions and operators in the public schema. ${risk}`;
     yield warning(what, 'Run REVOKE CREATE ON SCHEMA public FROM PUBLIC');
   }
   const overloads = row.textOrNull('overloads');
   if (overloads === null) return;
-  const what = `The public schema overloads built-in names, such as ${overloads}. ${risk}`;
+  const what = `The public schema contains overloads of built-in names, such as ${overloads}. ${risk}`;
   yield warning(what, 'Drop any overloads that you do not recognise.');
 }
 

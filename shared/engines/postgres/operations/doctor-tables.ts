@@ -52,14 +52,14 @@ export function tableChecks({ source, names, read }: Session): readonly Check[] 
   ];
 }
 
-/** The start check covers the doctor's own login. This covers the others, since an owner is exempt from policies. */
+/** The startup check covers the doctor's own login. This covers the others, since an owner is exempt from policies. */
 const rowSecuritySql =
   'SELECT t AS name FROM unnest($1::text[]) AS t JOIN pg_class ON oid = to_regclass(t) WHERE relrowsecurity';
 
 function ofRowSecurity(row: Row): Found {
   return warning(
-    `Row level security is enabled on ${row.text('name')}. Functions refuse to start if it applies to their login.`,
-    `Add a USING (true) policy for those logins, or run ALTER TABLE ${row.text('name')} DISABLE ROW LEVEL SECURITY`,
+    `Row-level security is enabled on ${row.text('name')}. A function refuses to start if row-level security applies to its login.`,
+    `Add a USING (true) policy for the affected logins, or run ALTER TABLE ${row.text('name')} DISABLE ROW LEVEL SECURITY`,
   );
 }
 
@@ -72,10 +72,16 @@ function ofVacuum(row: Row): Found[] {
   const [name, dead, live] = [row.text('name'), row.number('dead'), row.number('live')];
   if (row.flag('disabled')) {
     const todo = `Set autovacuum = on for the server, and run ALTER TABLE ${name} RESET (autovacuum_enabled)`;
-    return [problem(`Autovacuum is off for ${name}, so it keeps growing and claims slow down.`, todo)];
+    return [
+      problem(
+        `Autovacuum is off for ${name}, so the table keeps growing and workers take longer to claim messages.`,
+        todo,
+      ),
+    ];
   }
   if (dead < 100_000 || dead < live / 2) return [];
-  const todo = 'See the old-transaction check. If that finds nothing, give autovacuum more workers.';
+  const todo =
+    'Check whether the doctor also reports an "old-transaction" finding. If it does not, give autovacuum more workers.';
   return [warning(`${name} has ${amount(dead)} dead rows and ${amount(live)} live ones.`, todo)];
 }
 
@@ -104,8 +110,8 @@ SELECT count(*) AS count FROM (SELECT DISTINCT destination FROM (${outboxLanes(n
 function ofUnnumbered(row: Row | undefined, { outbox, outboxSequence }: Names): readonly Found[] {
   return counted(row, (count) =>
     warning(
-      `${plural(count, 'outbox message has', 'outbox messages have')} no sequence number, and will be published last.`,
-      `Fix the program that inserts a null sequence. To number the rows, run ${numberRowsSql(outbox, `pg_catalog.nextval(${literal(outboxSequence)})`)}`,
+      `${plural(count, 'outbox message has', 'outbox messages have')} no sequence number and will be published last.`,
+      `Fix the program that inserts NULL into the sequence column. To assign the missing sequence numbers, run ${numberRowsSql(outbox, `pg_catalog.nextval(${literal(outboxSequence)})`)}`,
     ),
   );
 }

@@ -11,7 +11,7 @@ export interface OperationsSource extends Database {
   connect(): Promise<pg.PoolClient>;
 }
 
-/** Commands skip the start check, so that they work on a damaged schema. They must still never touch a stranger's object. */
+/** Commands skip the startup check, so that they work on a damaged schema. They must still never touch a stranger's object. */
 export function afterOwnerCheck(source: OperationsSource, names: Names): OperationsSource {
   let passed = false;
   async function checked(): Promise<OperationsSource> {

@@ -90,7 +90,7 @@ async function refuseLegacyTwin(
     if (rows.length === 0) continue;
     throw new MessageRefused(
       'externalMessageId',
-      'different from stored ids in more than case and trailing spaces, until you run "relaybox migrate --replace-legacy-identity"',
+      'unique even when case and trailing spaces are ignored (to lift this restriction, run "relaybox migrate --replace-legacy-identity")',
       JSON.stringify(externalMessageId),
     );
   }

@@ -45,8 +45,8 @@ export function serverChecks(source: InboxDatabase): readonly Check[] {
 async function longTransactions(source: InboxDatabase): Promise<readonly Found[]> {
   return rowsOf(await source.query(oldTransactions)).map((row) => ({
     severity: 'warning',
-    what: `Session ${row.number('session')} of ${row.text('login')} (${row.text('program') || 'unnamed'}, ${row.text('status')}) has held a transaction or snapshot for ${row.number('seconds')} s. Its locks or ghost records slow down claims.`,
-    todo: `Ask its owner to end it, or run KILL ${row.number('session')}.`,
+    what: `Session ${row.number('session')} (login ${row.text('login')}, program ${row.text('program') || 'unnamed'}, ${row.text('status')}) has kept a transaction or snapshot open for ${row.number('seconds')} s. The resulting locks or ghost records make it slower to claim messages.`,
+    todo: `Ask the owner to end the session, or run KILL ${row.number('session')}.`,
   }));
 }
 
@@ -64,7 +64,7 @@ async function settings(source: InboxDatabase): Promise<readonly Found[]> {
   if (row.text('delayed_durability') !== 'DISABLED') {
     found.push({
       severity: row.text('delayed_durability') === 'FORCED' ? 'problem' : 'warning',
-      what: `DELAYED_DURABILITY is ${row.text('delayed_durability')}, so a crash can lose committed messages.`,
+      what: `DELAYED_DURABILITY is ${row.text('delayed_durability')}, so committed messages can be lost in a crash.`,
       todo: 'Run ALTER DATABASE CURRENT SET DELAYED_DURABILITY = DISABLED',
     });
   }
@@ -78,7 +78,7 @@ async function settings(source: InboxDatabase): Promise<readonly Found[]> {
   if (!row.flag('versions')) {
     found.push({
       severity: 'ok',
-      what: 'READ_COMMITTED_SNAPSHOT is off. Pause a destination before you edit its messages with SQL, or messages with the same key may be published out of order',
+      what: 'READ_COMMITTED_SNAPSHOT is off. Pause a destination before you edit its messages with SQL. Otherwise, messages with the same key may be published out of order',
       todo: '',
     });
   }

@@ -96,8 +96,8 @@ export function tableChecks(source: InboxDatabase, names: Names): readonly Check
       look: async () =>
         counted((await read(unnumbered(names)))[0], (count) => ({
           severity: 'warning',
-          what: `${count} unfinished outbox messages have a null Sequence, Bucket or Parked, so the relay may never find them.`,
-          todo: 'Set those columns to DEFAULT in these rows. Then fix the program that inserts the nulls.',
+          what: `${count} unfinished outbox messages have NULL in the Sequence, Bucket or Parked column, so the relay may never find them.`,
+          todo: 'In the affected rows, set those columns to DEFAULT. Then fix the program that inserts the NULL values.',
         })),
     },
     { check: 'orphaned', look: async () => orphans(await read(orphanedKeys(names), ['', '', 1000])) },
@@ -119,8 +119,8 @@ async function findObstacles(source: InboxDatabase, names: Names): Promise<reado
     if (kind === 'trigger') {
       return {
         severity: 'problem',
-        what: `The UPDATE trigger ${name} on ${table} makes SQL Server refuse claims (error 334).`,
-        todo: 'Disable or drop the trigger. Move its logic into a handler if you still need it.',
+        what: `The UPDATE trigger ${name} on ${table} causes SQL Server to reject the statement that claims messages (error 334).`,
+        todo: 'Disable or drop the trigger. If you still need its logic, move that logic into a handler.',
       };
     }
     if (kind === 'module') {
@@ -132,7 +132,7 @@ async function findObstacles(source: InboxDatabase, names: Names): Promise<reado
     }
     return {
       severity: 'warning',
-      what: `The index ${name} on ${table} allows page locks, which claims cannot skip.`,
+      what: `The index ${name} on ${table} allows page locks, but a worker cannot skip locked pages when it claims messages.`,
       todo: `Run ALTER INDEX ${quoted(name)} ON ${names.schema}.${quoted(table)} SET (ALLOW_PAGE_LOCKS = OFF)`,
     };
   });
