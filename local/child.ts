@@ -32,15 +32,16 @@ await reply(async () => {
   process.on('message', ({ event, timeoutMs }: Invocation) =>
     reply(() => handler(event, contextOf(timeoutMs))),
   );
-  // Node would write its compile cache at exit, but this process usually gets killed.
-  flushCompileCache();
 });
 
 async function reply(work: () => unknown): Promise<void> {
   const send = (message: Reply) =>
     process.connected && process.send?.({ relaybox: message }, () => undefined);
   try {
-    send({ result: (await work()) ?? null });
+    const result = (await work()) ?? null;
+    // Node would write its compile cache at exit, but this process usually gets killed.
+    flushCompileCache();
+    send({ result });
   } catch (error) {
     const { name, message, stack } =
       error instanceof Error ? error : { name: typeof error, message: String(error), stack: '' };

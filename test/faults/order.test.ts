@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { DeleteMessageBatchCommand, ReceiveMessageCommand } from '@aws-sdk/client-sqs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalQueue } from '../../local/sqs.ts';
@@ -36,7 +37,8 @@ describe("two applications' transactions and three relays at once, one in twenty
     const running = relays.map((relay) => relay.run(120_000));
     await Promise.all([produce(world, 0), produce(world, 1)]);
     await until(
-      () => world.states(),
+      // Counting so many rows every 20 ms would cost more than publishing them.
+      () => sleep(250).then(() => world.states()),
       (states) => states[2] === MESSAGES,
       100_000,
     );
@@ -80,7 +82,7 @@ async function handleFifo(world: RelayWorld, queue: LocalQueue): Promise<void> {
       },
     });
   const work = async () => {
-    do await handle();
+    do await handle().then(() => sleep(20));
     while (taken < MESSAGES / 2 || (await db.count('inbox', { processed_at_utc: null })) > 0);
   };
   const take = async () => {

@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { CfnResource } from 'aws-cdk-lib';
 import { Match, Template } from 'aws-cdk-lib/assertions';
-import { describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { addSmallSystem } from './systems.ts';
 import { existingDatabase, existingVpc, theApp } from './the-app.ts';
 
 vi.setConfig({ testTimeout: 240_000 });
 
-vi.stubEnv('CDK_VALIDATION', 'true');
+beforeEach(() => void vi.stubEnv('CDK_VALIDATION', 'true'));
 
 const run = promisify(execFile);
 

@@ -2,11 +2,6 @@ import { expect, test, vi } from 'vitest';
 import { synthProblems } from './checked-app.ts';
 import { theApp } from './the-app.ts';
 
-vi.mock('../../infra/constructs/bundles.ts', async () => {
-  const { inline } = await import('./inline.ts');
-  return { bundle: () => inline };
-});
-
 vi.setConfig({ testTimeout: 90_000 });
 
 const source = 'payments-service';

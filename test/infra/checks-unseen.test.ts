@@ -10,12 +10,6 @@ import { Database, Destination } from '../../infra/index.ts';
 import { imported, inbox, part, relayboxIn, synthProblems } from './checked-app.ts';
 import { inline } from './inline.ts';
 
-// These tests do not need the real bundles.
-vi.mock('../../infra/constructs/bundles.ts', async () => {
-  const { inline } = await import('./inline.ts');
-  return { bundle: () => inline };
-});
-
 vi.setConfig({ testTimeout: 90_000 });
 
 describe('facts that the synth cannot see', () => {

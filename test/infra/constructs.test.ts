@@ -610,9 +610,8 @@ describe('a database', () => {
 });
 
 describe('Relaybox', () => {
-  it('synthesises with and without the CDK feature flags', ({ onTestFinished }) => {
+  it('synthesises with and without the CDK feature flags', () => {
     vi.stubEnv('CDK_VALIDATION', 'true');
-    onTestFinished(() => void vi.unstubAllEnvs());
     for (const context of [recommended.default, {}]) {
       const parts = world(context);
       const relaybox = relayboxIn(parts, { inboxes: [{ source: 'payments-service' }] });

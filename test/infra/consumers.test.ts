@@ -6,12 +6,6 @@ import type { ConsumerProps, RelayboxProps } from '../../infra/index.ts';
 import { type Parts, part, queue, relayboxIn, synthProblems } from './checked-app.ts';
 import { inline } from './inline.ts';
 
-// These tests do not need the real bundles.
-vi.mock('../../infra/constructs/bundles.ts', async () => {
-  const { inline } = await import('./inline.ts');
-  return { bundle: () => inline };
-});
-
 vi.setConfig({ testTimeout: 90_000 });
 
 /** An app with one consumer, and its template. */

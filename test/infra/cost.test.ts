@@ -12,12 +12,6 @@ import { inline } from './inline.ts';
 import { addHandlers, addSmallSystem } from './systems.ts';
 import { theApp } from './the-app.ts';
 
-// These tests do not need the real bundles.
-vi.mock('../../infra/constructs/bundles.ts', async () => {
-  const { inline } = await import('./inline.ts');
-  return { bundle: () => inline };
-});
-
 vi.setConfig({ testTimeout: 90_000 });
 
 const page = written(readFileSync(new URL('../../docs/cost.md', import.meta.url), 'utf8'));

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Duration } from 'aws-cdk-lib';
 import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { essentialMetrics } from '../../shared/core/telemetry.ts';
 import { lambdaTelemetry } from '../../shared/lambda/telemetry.ts';
 import { alarmsOf, bodyOf, monitored, textOf, widgetsOf } from './monitoring-parts.ts';
@@ -129,8 +129,6 @@ describe('infrequent maintenance', () => {
 });
 
 describe('what alarms read', () => {
-  afterEach(() => vi.unstubAllEnvs());
-
   it('is what the functions write: at essential, one series with the worst lane', () => {
     const written: string[] = [];
     vi.spyOn(process.stdout, 'write').mockImplementation((line) => written.push(String(line)) > 0);

@@ -12,12 +12,6 @@ import { invokeBare } from './bare-process.ts';
 import { part, queue, relayboxIn, synthProblems } from './checked-app.ts';
 import { inline } from './inline.ts';
 
-// These tests do not need the real bundles.
-vi.mock('../../infra/constructs/bundles.ts', async () => {
-  const { inline } = await import('./inline.ts');
-  return { bundle: () => inline };
-});
-
 vi.setConfig({ testTimeout: 90_000, hookTimeout: 60_000 });
 
 const library = fileURLToPath(new URL('../../shared/lambda/postgres/index.ts', import.meta.url));

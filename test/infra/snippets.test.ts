@@ -19,12 +19,6 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import * as cdk from '../../infra/index.ts';
 import { inline } from './inline.ts';
 
-// These tests do not need the real bundles.
-vi.mock('../../infra/constructs/bundles.ts', async () => {
-  const { inline } = await import('./inline.ts');
-  return { bundle: () => inline };
-});
-
 vi.setConfig({ testTimeout: 90_000 });
 
 const cwd = process.cwd();

@@ -1,33 +1,41 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import type { TestProjectInlineConfiguration } from 'vitest/config';
 
 const server = process.env['RELAYBOX_SQLSERVER_URL'];
 
-/** Files that take their engine from this folder run once per engine. */
-const onBothEngines = ['test/faults', 'test/integration'].flatMap((folder) =>
-  readdirSync(folder)
-    .map((name) => `${folder}/${name}`)
-    .filter((file) => file.endsWith('.test.ts') && readFileSync(file, 'utf8').includes('/support/engine/')),
-);
+const testsIn = (folder: string) => globSync(`${folder}/*.test.ts`);
+const mentions = (file: string, text: string) => readFileSync(file, 'utf8').includes(text);
 
-/** No server is in this half-hour zone, so any use of the machine's local time shows. */
-const env = { TZ: 'America/St_Johns' };
+/** Files that take their engine from this folder run once per engine. */
+const onBothEngines = ['test/faults', 'test/integration']
+  .flatMap(testsIn)
+  .filter((file) => mentions(file, '/support/engine/'));
+
+/** These files only synthesise stacks. The others in their folder also run a function on a database. */
+const onlySynth = testsIn('test/infra').filter((file) => !mentions(file, '/support/'));
+
+const env = {
+  // No server is in this half-hour zone, so any use of the machine's local time shows.
+  TZ: 'America/St_Johns',
+  // The CDK takes five seconds per process to load its CloudFormation rules. Tests of those rules turn them on.
+  CDK_VALIDATION: 'false',
+};
+
+/** Loading and warming up the CDK takes longer than most of these files run, so they share their processes. */
+export const onTheCdk: TestProjectInlineConfiguration = {
+  test: { name: 'cdk', env, include: onlySynth, isolate: false, unstubEnvs: true, testTimeout: 30_000 },
+};
 
 /** Runs on an embedded PostgreSQL server. */
 export const onPostgres: TestProjectInlineConfiguration = {
   test: {
     name: 'postgres',
     provide: { engine: 'postgres' },
-    // The CDK takes five seconds per process to load its CloudFormation rules. Tests of those rules turn them on.
-    env: { ...env, CDK_VALIDATION: 'false' },
+    env,
     include: ['test/**/*.test.ts'],
     // The first needs a package registry: `npm run test:package`. The second has a server of its own. The third needs Chromium.
-    exclude: ['test/package/**', 'test/sqlserver/**', 'test/browser/**'],
-    globalSetup: [
-      'test/support/global-folder.ts',
-      'test/support/global-postgres.ts',
-      'test/support/global-bundles.ts',
-    ],
+    exclude: ['test/package/**', 'test/sqlserver/**', 'test/browser/**', ...onlySynth],
+    globalSetup: ['test/support/global-postgres.ts'],
     testTimeout: 30_000,
     hookTimeout: 60_000,
     setupFiles: ['test/support/quiet.ts'],
