@@ -44,7 +44,7 @@ ${example ? 'Place an order:' : 'To invoke a function, type its name and an even
 
   curl -s ${http.url}${example ? `/orders -d '{"customer":"ada","item":"lamp","amountCents":1200}'` : "/invoke/<function> -d '{}'"}
 
-To see what happened, run this in a second terminal (failed, show, requeue and other commands take the same --url):
+To see what happened, run this in a second terminal (other commands, such as failed, show and requeue, take the same --url):
 
   ${example ? 'npm run relaybox --' : 'npx relaybox'} console --url ${database}
 

@@ -21,7 +21,7 @@ const X_RAY = 'https://console.aws.amazon.com/xray/home#/traces/{xrayId}';
 export function addConsole(program: Cli): void {
   program
     .command('console')
-    .description('Opens the web console. The link works only once, and only on this machine.')
+    .description('Opens the web console with a link that works only once, and only on this machine.')
     .examples('--function orders-maintain', '--read-only --port 4000 --no-open')
     .option('--port <n>', 'the port on 127.0.0.1 (default: any free port)', whole(0, 65_535))
     .option('--no-open', 'print the link without opening a browser')

@@ -25,11 +25,7 @@ export function addLanes(program: Cli): void {
     .withLane()
     .requiredOption('--reason <text>', 'the reason, which other operators will see')
     .withAuthor()
-    .option(
-      '--for <duration>',
-      'resume automatically after this duration (for example 30m, 2h or 1d)',
-      duration,
-    )
+    .option('--for <duration>', 'resume automatically after this duration (such as 30m, 2h or 1d)', duration)
     .option('--force', 'pause the message type even if it has no inbox handler yet')
     .onTarget(pause);
 

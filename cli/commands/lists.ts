@@ -45,7 +45,7 @@ export function addLists(program: Cli): void {
     .examples('--group', '--destination orders --error timeout --order newest')
     .withFilters()
     .withPages()
-    .option('--group [id]', 'group the messages by reason, or pass an id to list the messages in that group')
+    .option('--group [id]', 'group the messages by reason; with an id, list the messages in that group')
     .onTarget((target, options: ListOptions) => (options.group === true ? groups : list)(target, options));
 }
 

@@ -15,10 +15,7 @@ export function addLocal(program: Command): void {
     )
     .option('--app <folder>', 'the output folder of `cdk synth` (default: synthesise the app into cdk.out)')
     .option('--url <url>', 'use this database instead of an embedded PostgreSQL server')
-    .option(
-      '--migrations <paths...>',
-      'the SQL files that create your own tables, or folders containing those files',
-    )
+    .option('--migrations <paths...>', 'the SQL files (or folders of SQL files) that create your own tables')
     .option(
       '--synth <command>',
       'the command that rebuilds the app when a source file changes (default: cdk synth)',

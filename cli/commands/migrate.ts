@@ -24,7 +24,10 @@ export function addMigrate(program: Cli): void {
     )
     .option('--sql', 'print a script for psql or sqlcmd, without connecting to the database')
     .withEngine()
-    .option('--check', 'only list missing migrations and grants; exit with code 1 if there are any')
+    .option(
+      '--check',
+      'list missing migrations and grants without applying them; exit with code 1 if there are any',
+    )
     .option(
       '--max-rows <n>',
       'refuse to migrate if the estimated row count exceeds this number (default: 50 million)',
@@ -78,7 +81,7 @@ async function byFunction(options: Options): Promise<MigrateAnswer> {
   const answer = await withFunction(name, (invoke) => invoke(request));
   if (!isAnswer(answer)) {
     throw new FunctionFailed(
-      `${name} did not return a migration result. Check that it is the migrate function, and that it has the same version as this CLI.`,
+      `${name} did not return a migration result. Check that you named the migrate function, and that it is the same version as this CLI.`,
     );
   }
   return answer;

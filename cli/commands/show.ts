@@ -21,7 +21,7 @@ export function addShow(program: Cli): void {
     .option('--source <name>', 'with --external-id: the service that sent the message')
     .option('--external-id <id>', "the sender's message id")
     .option('--consumer <name>', "with --source: show only this consumer's copy of the message")
-    .option('--payload', 'print the payload too')
+    .option('--payload', 'also print the payload')
     .onTarget(show);
 }
 

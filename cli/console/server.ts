@@ -113,7 +113,7 @@ function entered(gate: Gate, { url: path = '', headers }: IncomingMessage): Repl
 const ended: Reply = {
   status: 401,
   headers: { 'content-type': 'text/plain; charset=utf-8' },
-  body: 'This link has already been used, or the console has stopped.\nEach link works only once. Run "relaybox console" again to get a new link.\n',
+  body: 'This link has already been used, or the console has stopped.\nEach link works only once. Run "relaybox console" again to get a new one.\n',
 };
 
 function notAllowed(allow: string): Reply {

@@ -72,7 +72,7 @@ function accept(findings: readonly Finding[], accepted: readonly AcceptedFinding
       check,
       ...warning(
         subject,
-        `This acceptedFindings entry does not match any finding (the entry's reason: ${reason})`,
+        `This acceptedFindings entry (reason: ${reason}) does not match any finding`,
         'remove the entry',
       ),
     }));

@@ -75,7 +75,7 @@ export function checkBatchFailures(facts: DeploymentFacts): Result[] {
     if (reportsFailures) return pass(fn, `Records that fail are returned to ${queue.id}`);
     if (reportsFailures === undefined)
       return unknown(fn, `The event source for ${queue.id} might be ignoring partial batch responses`, fix);
-    const message = `The event source for ${queue.id} ignores partial batch responses. When sqsConsumer or createIngest reports a record as failed, Lambda still deletes the record`;
+    const message = `The event source for ${queue.id} ignores partial batch responses. When sqsConsumer or createIngest reports a record as failed, Lambda deletes it anyway`;
     return (role === 'producer' ? warning : fail)(fn, message, fix);
   });
 }
@@ -149,7 +149,7 @@ function retention(subject: string, queue: QueueFacts, role: Role, days: number)
     return answer(subject, message, `shorten the archive's retention period${otherwise}`);
   }
   const caveat = role === 'producer' ? ' if this function is an sqsConsumer' : '';
-  const message = `${kept}, but a duplicate can arrive after ${longest.sum}. The message would then be handled twice${caveat}`;
+  const message = `${kept}, but a duplicate can still arrive after ${longest.sum}. The message would then be handled twice${caveat}`;
   return answer(subject, message, `${outlast(longest.seconds)}, or shorten the queues' retention periods`);
 }
 
@@ -172,7 +172,7 @@ export function checkAlarms({ watchedQueues }: DeploymentFacts): Result[] {
     if (otherAccount)
       return warning(
         id,
-        'The queue is in another account, so alarms in this account cannot watch the queue or its dead-letter queue',
+        'The queue is in another account, so alarms in this account cannot watch it or its dead-letter queue',
         "create the alarms in the queue's account, then accept this finding",
       );
     if (deadLettersWatched) return pass(id, 'The queue is covered by alarms');

@@ -17,7 +17,7 @@ export function checkHandlers(facts: DeploymentFacts): Result[] {
     ...oneFunctionEach(types, fail, {
       conflict: 'handle this type',
       harm: 'Each function would receive only some of the messages',
-      fix: 'keep only one of these functions, or give each function its own consumer and inbox',
+      fix: 'keep only one of these functions, or give each one its own consumer and inbox',
     }),
     ...oneFunctionEach(names, warning, {
       conflict: 'share this consumer name',
@@ -56,7 +56,7 @@ function handlersWithoutInbox({ handlers, inboxes }: DeploymentFacts): Result[] 
   return [...Map.groupBy(starved, (each) => each.function)].map(([fn, types]) =>
     warning(
       fn,
-      `No inbox stores messages of type ${types.map(({ messageType }) => messageType).join(', ')} for this handler's consumer, so the handler will not receive those messages`,
+      `No inbox stores messages of type ${types.map(({ messageType }) => messageType).join(', ')} for this handler's consumer, so the handler will not receive them`,
       'add an inbox with the same consumer, or accept this finding if another program writes to the inbox table',
     ),
   );
@@ -67,7 +67,7 @@ function queuesOnWorkers(facts: DeploymentFacts): Result[] {
     .filter(({ role }) => role === 'relay' || role === 'handler')
     .map(({ queue, function: fn }) =>
       fail(
-        `${queue.id} before ${fn}`,
+        `${fn}, triggered by ${queue.id}`,
         'Relays and handlers read messages from the database, so the messages in this queue would never be handled',
         'remove the event source, and pass the queue to an inbox or to addConsumer',
       ),

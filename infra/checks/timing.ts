@@ -40,7 +40,7 @@ function bucketLease(id: string, seconds: number): Result {
   return fail(
     id,
     `${found}, but it must be at least ${duration(needed)}: one round of publishing (${duration(PUBLISH_ROUND_SECONDS)}) plus a margin of ${duration(MARGIN)}`,
-    `set relay: { lease: ${durationCode(needed)} } or longer`,
+    `set relay.lease to at least ${durationCode(needed)}`,
   );
 }
 
@@ -57,7 +57,7 @@ export function checkSweepRetries(facts: DeploymentFacts): Result[] {
       );
     }
     const maxAge = `maxEventAge: ${durationCode(intervalSeconds)}`;
-    const stale = `When ${fn} is throttled, Lambda keeps the function's sweeps queued for ${duration(kept)}`;
+    const stale = `When ${fn} is throttled, its sweeps stay in Lambda's queue for ${duration(kept)}`;
     const problems = [
       [
         retryAttempts > 0,

@@ -53,7 +53,7 @@ export class Network extends Construct {
       'relaybox:no-way-to-database',
       fn instanceof lambda.Function
         ? `${fn.node.path} runs outside a VPC, but the database is in ${this.vpc.node.path}. Set the function's \`vpc\`.`
-        : `${fn.node.path} was imported without its security group, so Relaybox cannot give the function access to the database. Pass \`securityGroup\` when you import the function, or add the security group rule yourself.`,
+        : `${fn.node.path} was imported without its security group, so Relaybox cannot give it access to the database. Pass \`securityGroup\` when you import the function, or add the security group rule yourself.`,
     );
   }
 

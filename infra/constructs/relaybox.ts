@@ -156,7 +156,7 @@ export class Relaybox extends Construct {
     if (alarmTopic === undefined) {
       Annotations.of(this).addWarningV2(
         'relaybox:no-alarm-topic',
-        `The alarms in ${this.node.path} will not notify anyone. Set alarmTopic, or acknowledge this warning if you monitor the alarms in another way.`,
+        `The alarms in ${this.node.path} will not notify anyone. Set alarmTopic, or acknowledge this warning if you monitor the alarms some other way.`,
       );
     }
     return new Monitoring(this, 'Monitoring', {

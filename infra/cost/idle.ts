@@ -116,7 +116,7 @@ function metricCount(functions: Properties[], { destinations, messageTypes }: Id
 function network(nats: number, endpoints: Properties[]): CostPart[] {
   const interfaces = endpoints.filter(({ VpcEndpointType }) => VpcEndpointType === 'Interface');
   const zones = sum(interfaces.map(({ SubnetIds }) => (Array.isArray(SubnetIds) ? SubnetIds.length : 1)));
-  const how = `${plural(interfaces.length, 'endpoint')}, ${plural(zones, 'zone')} in total, excluding data charges`;
+  const how = `${plural(interfaces.length, 'endpoint')} (${plural(zones, 'endpoint–zone pair')}), excluding data charges`;
   const dollars = nats * HOURS * (prices.natHour.dollars + prices.publicAddressHour.dollars);
   return [
     {

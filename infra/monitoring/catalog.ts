@@ -31,12 +31,12 @@ export const catalog = {
   },
   FunctionErrors: {
     what: 'A function keeps failing.',
-    todo: 'Check its logs. The database may be down, or it may be rejecting the login.',
+    todo: 'Check its logs. The database may be down or rejecting the login.',
     when: LASTING,
   },
   QueueAge: {
     what: 'A message has been waiting in a queue for too long.',
-    todo: "Check whether the function that reads the queue is failing or being throttled. Make sure that the function's event source is enabled.",
+    todo: 'Check whether the function that reads the queue is failing or being throttled. Make sure that the event source is enabled.',
   },
   DeadLetters: {
     what: 'There are messages in a dead-letter queue.',
@@ -47,7 +47,7 @@ export const catalog = {
     todo: "Check the function's schedule and logs.",
   },
   HeldSnapshot: {
-    what: 'A transaction has been open for 15 minutes, or a million dead rows are waiting for vacuum. Delivery will slow down.',
+    what: 'A transaction has been open for 15 minutes, or a million dead rows are waiting to be vacuumed. Delivery will slow down.',
     todo: 'End the old transaction, or check that vacuum is running.',
     when: [2, 2],
   },
@@ -97,11 +97,11 @@ export const catalog = {
   },
   FunctionTimeouts: {
     what: 'A function keeps timing out.',
-    todo: 'Find out what the function is waiting for, or give the function more time or memory.',
+    todo: 'Find out what the function is waiting for, or give it more time or memory.',
     when: LASTING,
   },
   RecursionDrops: {
-    what: 'Lambda mistook a chain of messages for a loop and dropped invocations.',
+    what: 'Lambda mistook a chain of messages for a loop and dropped some invocations.',
     todo: "Set the function's recursive loop detection to Allow.",
   },
   DatabaseConnections: {

@@ -63,7 +63,7 @@ export async function watchApp(
     GENERATED.test(relative('.', path)) ||
     (isFile && !SOURCE.test(basename(path)));
   await onChange(process.cwd(), ignored, async () => {
-    say('A source file changed. The previous version keeps running until the synth succeeds.');
+    say('A source file changed. The previous version of the app keeps running until the synth succeeds.');
     await synthesise(cleanup, { app, say, synth });
   });
 }

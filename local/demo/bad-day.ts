@@ -44,7 +44,7 @@ export async function badDay(options: DemoOptions, cleanup: Cleanup, progress: P
   const relayKills = await faults(system, options, progress);
   progress.phase('placing the last orders');
   await producing;
-  progress.phase('waiting until everything has settled');
+  progress.phase('waiting for everything to settle');
   await settled(records);
   stopping.abort();
   await watching;
@@ -81,7 +81,7 @@ async function faults(system: LocalSystem, options: DemoOptions, progress: Progr
   const kill = async (when: 'before' | 'after', what: string): Promise<void> => {
     progress.phase(`killing a relay mid-batch: ${what}`);
     if (await killRelayInMidBatch(system, when, 15_000)) kills += 1;
-    else progress.note('no relay published anything within 15 s, so no relay was killed');
+    else progress.note('no relay published anything within 15 s, so none was killed');
   };
   progress.phase('placing orders');
   await sleep(1000);

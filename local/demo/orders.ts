@@ -47,7 +47,7 @@ async function place(host: FunctionHost, order: NewOrder, placed: Placed): Promi
   const answer = (await host.invoke('place-order', event)) as { statusCode: number; body: string };
   if (answer.statusCode === 201) placed.orders += 1;
   else if (answer.statusCode === 413) placed.refused += 1;
-  else throw new Error(`placing an order returned status ${answer.statusCode}: ${answer.body}`);
+  else throw new Error(`an order request returned status ${answer.statusCode}: ${answer.body}`);
 }
 
 /** The orders, shuffled by the seed, plus one that is too large. */

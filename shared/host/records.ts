@@ -45,7 +45,7 @@ export async function deleteRecords(
   const { Failed: [failure] = [] } = await client.send(new DeleteMessageBatchCommand({ QueueUrl, Entries }));
   if (failure)
     throw new Error(
-      `A message was stored but could not be deleted from SQS (${failure.Code}). The message will be redelivered and skipped as a duplicate.`,
+      `A message was stored but could not be deleted from SQS (${failure.Code}). It will be redelivered and skipped as a duplicate.`,
     );
 }
 

@@ -64,7 +64,7 @@ export function maintainFor(engine: AdminEngine): (options?: MaintainFunctionOpt
         if (Math.min(inboxDays, receiptsDays) < SQS_MAX_DAYS && !warned) {
           warned = true;
           telemetry.logger.warn(
-            'SQS can keep a message for 14 days, but the retention period is shorter. A message that is redelivered late could be handled twice',
+            "SQS can keep a message for 14 days, but Relaybox's retention period is shorter. A message that is redelivered late could be handled twice",
             { inboxDays, receiptsDays },
           );
         }

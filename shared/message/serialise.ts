@@ -144,7 +144,7 @@ function pathOf(holders: readonly unknown[], names: readonly string[]): string {
 }
 
 function whyNot(error: unknown): string {
-  if (error instanceof RangeError) return 'nested too deeply, or too long for one string';
+  if (error instanceof RangeError) return 'nested too deeply, or too large to serialise';
   if (error instanceof TypeError && /circular|cyclic/i.test(error.message)) return 'a circular structure';
   return `a value whose serialisation threw ${error instanceof Error ? error.name : typeof error}`;
 }

@@ -16,7 +16,7 @@ export const problem = (what: string, todo: string): Found => ({ severity: 'prob
 export const warning = (what: string, todo: string): Found => ({ severity: 'warning', what, todo });
 
 const REPAIRED =
-  'The next maintenance cycle will repair this. If the finding persists, check the logs of the maintain function.';
+  "The next maintenance cycle will repair this. If the finding persists, check the maintain function's logs.";
 
 export const unencrypted: Found = warning(
   'This connection is not encrypted.',
@@ -43,7 +43,7 @@ export function orphans(rows: readonly Row[]): readonly Found[] {
 export function stranded(row: Row | undefined): readonly Found[] {
   return counted(row, (count) =>
     problem(
-      `Handlers cannot find ${plural(count, 'inbox message')} whose partition key is missing its row.`,
+      `Handlers cannot find ${plural(count, 'inbox message')} whose partition key is missing from the keys table.`,
       REPAIRED,
     ),
   );

@@ -34,7 +34,7 @@ export function ofLanes({ lanes, more }: StatusResponse): readonly Found[] {
   if (more) {
     found.push({
       severity: 'warning',
-      what: 'There are too many lanes to check them all. Lanes that are configured, active or paused were checked first, followed by the lanes with the oldest messages.',
+      what: 'There are too many lanes to check them all. Configured, active and paused lanes were checked first, followed by the lanes with the oldest messages.',
       todo: 'If you do not need a lane, discard its messages.',
     });
   }
@@ -80,7 +80,7 @@ function ofLane(status: LaneStatus): readonly Found[] {
       severity: 'problem',
       what: `onFailed did not complete for ${plural(onFailedMissed, 'Failed message')} in ${name}.`,
       ...next(
-        'Fix onFailed and requeue the messages, or compensate manually and discard the messages.',
+        'Fix onFailed and requeue the messages, or compensate manually and discard them.',
         see('failed'),
       ),
     },
@@ -97,7 +97,7 @@ function ofLane(status: LaneStatus): readonly Found[] {
         severity: 'problem',
         what: `${name} has ${plural(due, 'due message')}, and the oldest has been waiting for ${duration(status.oldestDueSeconds)}.`,
         ...next(
-          `Check the ${worker}'s logs for errors, and check whether it is being throttled.`,
+          `Check whether the ${worker} is being throttled, and look for errors in its logs.`,
           see('due'),
         ),
       },

@@ -290,7 +290,7 @@ function report(
   if (lost.size === 0) return;
   telemetry.count('LostLeases', lost.size, destination);
   telemetry.logger.warn(
-    'The lease was lost before the outcomes were recorded. These messages may be published again',
+    'The lease was lost before the outcomes were recorded. The affected messages may be published again',
     { destination, lost: lost.size },
   );
 }

@@ -95,7 +95,7 @@ export class GuardedPublisher {
     try {
       return this.#checked('classify', synchronous(this.#publisher.classify(error)));
     } catch (thrown) {
-      return this.#breach('classify threw', `${errorText(thrown)}, for ${errorText(error)}`);
+      return this.#breach('classify threw', `${errorText(thrown)} (while classifying ${errorText(error)})`);
     }
   }
 

@@ -13,7 +13,7 @@ describe('receipt retention', () => {
       messageOf(healthy({ receiptRetentionDays: 22 }), 'receipt-retention', consumer.id),
     ).toMatchInlineSnapshot(`
       "  FAIL receipt-retention · App/Relaybox/Emails
-          Receipts are kept for 22 days, but a duplicate can arrive after 4 days in App/Emails + 14 days in App/IncomingDead + 4 days after a redrive = 22 days. The message would then be handled twice.
+          Receipts are kept for 22 days, but a duplicate can still arrive after 4 days in App/Emails + 14 days in App/IncomingDead + 4 days after a redrive = 22 days. The message would then be handled twice.
           Fix: set maintenance: { receiptRetention: Duration.days(23) }, or shorten the queues' retention periods."
     `);
   });
@@ -50,7 +50,7 @@ describe('partial batch responses', () => {
     const facts = healthy({ eventSources: [consumed({ reportsFailures: false })] });
     expect(messageOf(facts, 'batch-failures', consumer.id)).toMatchInlineSnapshot(`
       "  FAIL batch-failures · App/Relaybox/Emails
-          The event source for App/Emails ignores partial batch responses. When sqsConsumer or createIngest reports a record as failed, Lambda still deletes the record.
+          The event source for App/Emails ignores partial batch responses. When sqsConsumer or createIngest reports a record as failed, Lambda deletes it anyway.
           Fix: set reportBatchItemFailures: true on the SqsEventSource, or use relaybox.addConsumer."
     `);
   });

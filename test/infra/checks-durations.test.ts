@@ -25,7 +25,7 @@ describe('a lease outlasts its worker', () => {
     expect(messageOf(facts, 'lease', relay.id)).toMatchInlineSnapshot(`
       "  FAIL lease · App/Relaybox/Relay
           The lease on a bucket is 15 s, but it must be at least 26 s: one round of publishing (16 s) plus a margin of 10 s.
-          Fix: set relay: { lease: Duration.seconds(26) } or longer."
+          Fix: set relay.lease to at least Duration.seconds(26)."
     `);
   });
 
@@ -79,7 +79,7 @@ describe('inbox retention', () => {
     const facts = healthy({ inboxes: [inbox({ retentionDays: 22 })] });
     expect(messageOf(facts, 'inbox-retention', 'inbox of payments')).toMatchInlineSnapshot(`
       "  FAIL inbox-retention · inbox of payments
-          Inbox rows are kept for 22 days, but a duplicate can arrive after 4 days in App/Incoming + 14 days in App/IncomingDead + 4 days after a redrive = 22 days. The message would then be handled twice.
+          Inbox rows are kept for 22 days, but a duplicate can still arrive after 4 days in App/Incoming + 14 days in App/IncomingDead + 4 days after a redrive = 22 days. The message would then be handled twice.
           Fix: set maintenance: { inboxRetention: Duration.days(23) }, or shorten the queues' retention periods."
     `);
   });
@@ -172,7 +172,7 @@ describe('late sweeps are dropped', () => {
     expect([found.answer, found.message, found.fix]).toEqual([
       'warning',
       expect.stringContaining(
-        "When App/Relaybox/Relay is throttled, Lambda keeps the function's sweeps queued for 21600 s",
+        "When App/Relaybox/Relay is throttled, its sweeps stay in Lambda's queue for 21600 s",
       ),
       'set maxEventAge: Duration.seconds(60) on the function',
     ]);

@@ -163,7 +163,7 @@ describe('one function per message type', () => {
     expect(messageOf(facts, 'handlers', 'order.placed')).toMatchInlineSnapshot(`
       "  FAIL handlers · order.placed
           2 functions handle this type: App/A, App/B. Each function would receive only some of the messages.
-          Fix: keep only one of these functions, or give each function its own consumer and inbox."
+          Fix: keep only one of these functions, or give each one its own consumer and inbox."
     `);
   });
 

@@ -481,7 +481,7 @@ describe('grantProduce', () => {
       expect(role).toContain(permission);
     }
     expect(said.find((text) => text.includes('security group'))).toContain(
-      'cannot give the function access to the database',
+      'cannot give it access to the database',
     );
   });
 

@@ -108,7 +108,7 @@ describe("a consumer's receipts", () => {
     const incoming = queue(parts, { retentionPeriod: Duration.days(14) });
     relayboxIn(parts).addConsumer('Emails', { code: inline, queue: incoming });
     expect(synthProblems(parts)).toContain(
-      'Receipts are kept for 30 days, but a duplicate can arrive after 14 days in App/Incoming + 14 days in App/Dead + 14 days after a redrive = 42 days',
+      'Receipts are kept for 30 days, but a duplicate can still arrive after 14 days in App/Incoming + 14 days in App/Dead + 14 days after a redrive = 42 days',
     );
   });
 
@@ -150,7 +150,7 @@ test('a message queue on an inbox handler fails, because it would never be read'
   });
   handler.function.addEventSource(new SqsEventSource(incoming, { reportBatchItemFailures: true }));
   const said = synthProblems(parts);
-  expect(said).toContain(`FAIL handlers · ${incoming.node.path} before ${handler.function.node.path}`);
+  expect(said).toContain(`FAIL handlers · ${handler.function.node.path}, triggered by ${incoming.node.path}`);
   expect(said).toContain('pass the queue to an inbox');
 });
 

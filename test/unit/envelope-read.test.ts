@@ -90,7 +90,7 @@ describe('what can not be understood is kept with a reason, and never throws', (
     [
       'an unknown encoding',
       record(eventBridge({ metadata: { relaybox: '1', id: 'i', encoding: 'gzip' }, data: '' })),
-      'metadata.encoding must be',
+      'metadata.encoding is set, it must be',
     ],
     ['an event without id', record({ ...eventBridge({}), id: undefined }), 'it has no id'],
     ['a CloudEvent without id', record({ specversion: '1.0', type: 't', source: 's' }), 'it has no id'],

@@ -91,7 +91,9 @@ export function PauseDialog({ lane }: { lane?: LaneName }) {
   };
   return (
     <Dialog title={`Pause ${lane ? oneLine(laneLabel(lane)) : 'a destination'}`} confirm="Pause" run={run}>
-      <p class="muted">Work in progress will finish. All other messages will wait, and none will be lost.</p>
+      <p class="muted">
+        Work in progress will finish. The remaining messages will wait, and none will be lost.
+      </p>
       {!lane && (
         <label>
           Destination

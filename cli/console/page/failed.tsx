@@ -42,7 +42,7 @@ function Groups({ params }: { params: Params & { box: Box } }) {
               ))}
               {rest > 0 && (
                 <li class="muted">
-                  Not shown: {amount(rest)} more in smaller groups. Use the filters to see those groups.
+                  Not shown: {amount(rest)} more in smaller groups. Use the filters to see them.
                 </li>
               )}
             </ul>

@@ -144,7 +144,7 @@ export class ConnectionPool {
       return await within(
         connectTimeoutMs,
         () => waiter.promise,
-        `None of the ${this.#slots} database connections became available`,
+        `No database connection (pool size ${this.#slots}) became available`,
       );
     } catch (error) {
       if (this.#waiting.delete(waiter)) throw error;

@@ -162,7 +162,7 @@ async function withOwnRole<Result>(query: SqlExecutor['query'], statement: () =>
 function unknownOutcome(error: unknown): unknown {
   if ((error as { severity?: unknown }).severity !== undefined && !refusedByServer(error)) return error;
   return new DatabaseUnavailable(
-    `The outcome of the COMMIT is unknown (${errorText(error)}). The work may have been committed, so retry only if the work is idempotent.`,
+    `The outcome of the COMMIT is unknown (${errorText(error)}). The work may have been committed, so retry only if it is idempotent.`,
     { cause: error },
   );
 }

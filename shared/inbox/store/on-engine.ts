@@ -97,7 +97,7 @@ function secondConsumerCheck(index: InboxEngine<unknown>['legacyIndex']) {
     gone = name === undefined;
     if (gone) return;
     throw new ConfigurationError(
-      `The consumer "${second}" cannot share ${index.table}: because of the unique index ${String(name)} on ${index.columns}, this consumer's copies of messages would be dropped as duplicates. Use the default consumer, or run "relaybox migrate --replace-legacy-identity" to replace the index.`,
+      `The consumer "${second}" cannot share ${index.table}. The unique index ${String(name)} on ${index.columns} would drop this consumer's copies of messages as duplicates. Use the default consumer, or run "relaybox migrate --replace-legacy-identity" to replace the index.`,
     );
   };
 }

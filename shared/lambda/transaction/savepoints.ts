@@ -12,7 +12,7 @@ const TANGLED =
 /** The error for a statement that would end the transaction. */
 export function controlRefused(words: string): TransactionError {
   return new TransactionError(
-    `${words.toUpperCase()} was refused: Relaybox manages this transaction so that your writes and messages commit together. To roll back, throw an error. To nest a transaction, put each statement that begins or ends it in its own tx.query() call`,
+    `${words.toUpperCase()} was refused: Relaybox manages this transaction so that your writes and messages commit together. To roll back, throw an error. To nest a transaction, use a separate tx.query() call for each statement that begins or ends it`,
   );
 }
 

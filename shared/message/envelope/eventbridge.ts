@@ -83,7 +83,7 @@ export function fromDetail(detail: JsonObject, text: string): Candidate | undefi
 function payloadOf({ data }: JsonObject, text: string, encoding: unknown): string {
   if (encoding === undefined) return memberText(text, 'data') ?? 'null';
   if (encoding === 'text' && typeof data === 'string') return data;
-  throw new Rejected('its metadata.encoding must be "text" if set, and data must then be a string');
+  throw new Rejected('if metadata.encoding is set, it must be "text" and data must be a string');
 }
 
 function detailOf(message: OutgoingMessage, source: string): string {

@@ -146,7 +146,7 @@ test('no more connections than allowed: the next one waits for a free one, and n
 
   const held = await Promise.all([database.connect(), database.connect()]);
   await expect(pid(database)).rejects.toThrow(
-    /None of the 2 database connections became available within 400 ms/,
+    /No database connection \(pool size 2\) became available within 400 ms/,
   );
   const next = pid(database);
   held[0]?.release(true);

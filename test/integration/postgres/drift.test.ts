@@ -147,9 +147,9 @@ test.each([
   async (box, rows, worker) => {
     const restart = `ALTER SEQUENCE ${box}_messages_relaybox_seq RESTART`;
     await pool.query(`${rows}; ${restart}`);
-    expect(await diagnosis('sequence')).toMatch(/is behind/);
+    expect(await diagnosis('sequence')).toMatch(/has fallen behind/);
     const message = await checkSchema(pool, names, needs[worker]).then(String, String);
-    expect(message).toMatch(/is behind.*setval/);
+    expect(message).toMatch(/has fallen behind.*setval/);
     await pool.query(message.slice(message.indexOf('SELECT')));
     await admin.check();
     await pool.query(`${restart} WITH 1000000`);
@@ -160,7 +160,7 @@ test.each([
 test("another destination's backlog does not hide a sequence that was set back", async () => {
   await pool.query(`${outboxRows.replace("'d'", "'z'").replace('1, 3', '1, 2000')}; ${outboxRows};
     SELECT setval('outbox_messages_relaybox_seq', lastval() - 2)`);
-  await expect.soft(admin.check()).rejects.toThrow('is behind');
+  await expect.soft(admin.check()).rejects.toThrow('has fallen behind');
   await pool.query('TRUNCATE outbox_messages');
 });
 

@@ -25,7 +25,7 @@ export function findingOf({ what, todo, severity }: Drift): Found {
 /** A sequence that was set back, usually by a restore or by logical replication. */
 export function sequenceBehind(sequence: string, stored: unknown, repair: string): Drift {
   return {
-    what: `The sequence ${sequence} is behind a value that is already in use (${stored}), so new messages overtake older ones`,
+    what: `The sequence ${sequence} has fallen behind a value that is already in use (${stored}), so new messages overtake older ones`,
     repair: [repair],
     todo: `Run "relaybox migrate", or run ${repair}`,
   };

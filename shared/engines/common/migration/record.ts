@@ -20,7 +20,7 @@ export function recordedSteps(
   const newest = Number(rows[0]?.['version'] ?? 0);
   if (newest > known) {
     throw new SchemaError(
-      `The schema was migrated to version ${newest} by a newer release of Relaybox. This release supports schema versions up to ${known}. Deploy the newer release.`,
+      `The schema was migrated to version ${newest} by a newer release of Relaybox. The release you are running supports schema versions up to ${known}. Deploy the newer release.`,
     );
   }
   return new Set(rows.map((row) => `${row['version']} ${row['step']}`));

@@ -56,7 +56,7 @@ function* ofOldSnapshots(row: Row): Iterable<Found> {
   for (const { pid, user, application, state, seconds } of row.raw('old') as Record<string, unknown>[]) {
     yield warning(
       `Session ${pid} (user ${user}, application ${application || 'unnamed'}, ${state}) has had a transaction open for ${seconds} s. This prevents vacuum from removing dead rows, so reads get slower.`,
-      `Find out what the session is doing. To terminate the session, run SELECT pg_terminate_backend(${pid})`,
+      `Find out what the session is doing. To terminate it, run SELECT pg_terminate_backend(${pid})`,
     );
   }
   const [prepared, slots, hidden] = [row.number('prepared'), row.textOrNull('slots'), row.number('hidden')];
@@ -90,7 +90,7 @@ SELECT (SELECT has_schema_privilege('public', oid, 'CREATE') FROM pg_namespace W
 
 function* ofSearchPath(row: Row): Iterable<Found> {
   const risk =
-    "Relaybox ignores the search_path, but your own SQL could call functions or operators in the public schema. Those functions and operators would run with your login's privileges.";
+    "Relaybox ignores the search_path, but your own SQL could call functions or operators in the public schema. They would run with your login's privileges.";
   if (row.flag('writable')) {
     const what = `Any user can create functions and operators in the public schema. ${risk}`;
     yield warning(what, 'Run REVOKE CREATE ON SCHEMA public FROM PUBLIC');

@@ -45,8 +45,8 @@ export function serverChecks(source: InboxDatabase): readonly Check[] {
 async function longTransactions(source: InboxDatabase): Promise<readonly Found[]> {
   return rowsOf(await source.query(oldTransactions)).map((row) => ({
     severity: 'warning',
-    what: `Session ${row.number('session')} (login ${row.text('login')}, program ${row.text('program') || 'unnamed'}, ${row.text('status')}) has kept a transaction or snapshot open for ${row.number('seconds')} s. The resulting locks or ghost records make it slower to claim messages.`,
-    todo: `Ask the owner to end the session, or run KILL ${row.number('session')}.`,
+    what: `Session ${row.number('session')} (login ${row.text('login')}, program ${row.text('program') || 'unnamed'}, ${row.text('status')}) has kept a transaction or snapshot open for ${row.number('seconds')} s. The resulting locks or ghost records slow down the queries that claim messages.`,
+    todo: `Ask the session's owner to end it, or run KILL ${row.number('session')}.`,
   }));
 }
 

@@ -96,7 +96,7 @@ export function tableChecks(source: InboxDatabase, names: Names): readonly Check
       look: async () =>
         counted((await read(unnumbered(names)))[0], (count) => ({
           severity: 'warning',
-          what: `${count} unfinished outbox messages have NULL in the Sequence, Bucket or Parked column, so the relay may never find them.`,
+          what: `The Sequence, Bucket or Parked column is NULL in ${count} of the unfinished outbox rows, so the relay may never find those rows.`,
           todo: 'In the affected rows, set those columns to DEFAULT. Then fix the program that inserts the NULL values.',
         })),
     },
@@ -120,7 +120,7 @@ async function findObstacles(source: InboxDatabase, names: Names): Promise<reado
       return {
         severity: 'problem',
         what: `The UPDATE trigger ${name} on ${table} causes SQL Server to reject the statement that claims messages (error 334).`,
-        todo: 'Disable or drop the trigger. If you still need its logic, move that logic into a handler.',
+        todo: 'Disable or drop the trigger. Move any logic that you still need into a handler.',
       };
     }
     if (kind === 'module') {
