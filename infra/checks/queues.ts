@@ -172,7 +172,7 @@ export function checkAlarms({ watchedQueues }: DeploymentFacts): Result[] {
     if (otherAccount)
       return warning(
         id,
-        'The queue is in another account, so alarms in this account cannot watch it or its dead-letter queue',
+        'The queue is in another account, so no alarm in this account watches it or its dead-letter queue',
         "create the alarms in the queue's account, then accept this finding",
       );
     if (deadLettersWatched) return pass(id, 'The queue is covered by alarms');
