@@ -19,10 +19,13 @@ export interface FunctionError {
 /** What this process sends: one reply for loading the module, and one for each invocation. */
 export type Reply = { readonly result: unknown } | { readonly error: FunctionError };
 
+export type Wrapped = { readonly relayboxReply?: Reply };
+
 // This process must not outlive its host.
 process.on('disconnect', () => process.exit(0));
 
 const [entry = '', exported = 'handler'] = process.argv.slice(2);
+let loaded = false;
 await reply(async () => {
   const module = await import(pathToFileURL(entry).href);
   // Node cannot always detect the named exports of a CommonJS bundle.
@@ -32,11 +35,12 @@ await reply(async () => {
   process.on('message', ({ event, timeoutMs }: Invocation) =>
     reply(() => handler(event, contextOf(timeoutMs))),
   );
+  loaded = true;
 });
 
 async function reply(work: () => unknown): Promise<void> {
-  const send = (message: Reply) =>
-    process.connected && process.send?.({ relaybox: message }, () => undefined);
+  const send = (relayboxReply: Reply) =>
+    process.connected && process.send?.({ relayboxReply } satisfies Wrapped, () => loaded || process.exit(1));
   try {
     const result = (await work()) ?? null;
     // Node would write its compile cache at exit, but this process usually gets killed.

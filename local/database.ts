@@ -37,8 +37,8 @@ export async function openDatabase(cleanup: Cleanup, engine: EngineName = 'postg
 }
 
 async function createPostgresDatabase(server: string, name: string) {
-  await runOnPostgres(server, `CREATE DATABASE ${name}`);
   const url = Object.assign(new URL(server), { pathname: name }).href;
+  await runOnPostgres(server, `CREATE DATABASE ${name}`);
   return { url, drop: () => runOnPostgres(server, `DROP DATABASE IF EXISTS ${name} WITH (FORCE)`) };
 }
 

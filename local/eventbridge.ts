@@ -72,7 +72,9 @@ export async function startEventBridge(options: EventBridgeOptions): Promise<Loc
   }
 
   async function handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { Entries, Name } = JSON.parse(String(await readBody(request, 8 * 1024 * 1024)) || '{}');
+    const text = String(await readBody(request, 8 * 1024 * 1024));
+    // AWS treats a null field as absent.
+    const { Entries, Name } = JSON.parse(text || '{}', (_, value) => value ?? undefined) ?? {};
     const operation = request.headers['x-amz-target'];
     if (operation === 'AWSEvents.PutEvents') {
       const reason = refuseCall(Array.isArray(Entries) ? Entries : []);

@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { extname } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { FunctionError, Invocation, Reply } from './child.ts';
+import type { FunctionError, Invocation, Reply, Wrapped } from './child.ts';
 import { localAws } from './sqs.ts';
 
 /** A function as deployed: its code, settings and size. */
@@ -29,10 +29,10 @@ export class InvocationFailed extends Error {
   readonly errorType: string;
   readonly trace: string;
 
-  constructor(functionName: string, { errorType, errorMessage, trace = '' }: FunctionError) {
+  constructor(functionName: string, { errorType, errorMessage, trace }: FunctionError) {
     super(`${functionName}: ${errorType}: ${errorMessage}`);
     this.errorType = errorType;
-    this.trace = trace;
+    this.trace = trace ?? '';
   }
 }
 
@@ -79,13 +79,15 @@ export class FunctionProcess {
       if (input) createInterface({ input }).on('line', onLog);
     const end = (errorType: string, errorMessage: string) => {
       this.alive = false;
-      this.#exit.resolve({ error: { errorType, errorMessage } });
+      const reply = { error: { errorType, errorMessage } };
+      this.#onReply(reply);
+      this.#exit.resolve(reply);
     };
     this.child
-      // The function's own code can use the channel too.
+      // The function's own code can use the channel too, so replies are wrapped.
       .on(
         'message',
-        (message: { relaybox?: Reply } | null) => message?.relaybox && this.#onReply(message.relaybox),
+        (message: Wrapped | null) => message?.relayboxReply && this.#onReply(message.relayboxReply),
       )
       .once('error', (error) => end('Runtime.StartError', error.message))
       .once('exit', (code, signal) => {
@@ -93,7 +95,7 @@ export class FunctionProcess {
         end('Runtime.ExitError', `Runtime exited with error: ${how}`);
       });
     this.ready = this.#nextReply().then(async (reply) => {
-      if ('error' in reply) await this.stop(0);
+      if ('error' in reply) await this.#exit.promise;
       return this.#resultOf(reply);
     });
     // A process that is never invoked must not crash the host with an unhandled rejection.
@@ -127,9 +129,11 @@ export class FunctionProcess {
   }
 
   #nextReply(): Promise<Reply> {
-    const { promise, resolve } = Promise.withResolvers<Reply>();
-    this.#onReply = resolve;
-    return Promise.race([promise, this.#exit.promise]);
+    if (!this.alive) return this.#exit.promise;
+    // A race with the exit would keep every reply in memory for as long as the process lives.
+    return new Promise((resolve) => {
+      this.#onReply = resolve;
+    });
   }
 
   #resultOf(reply: Reply): unknown {

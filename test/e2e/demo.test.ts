@@ -199,6 +199,11 @@ describe('the demo: ends cleanly', () => {
     expect(run.stderr).toContain('[--orders 200]');
   });
 
+  it('a server URL that only the driver accepts is refused before a database is created', async () => {
+    const env = { RELAYBOX_LOCAL_POSTGRES_URL: 'postgres://user:secret@/postgres?host=127.0.0.1&port=1' };
+    expect((await demo([], env)).stderr).toContain('Invalid URL');
+  });
+
   it('a server that cannot be reached is named', async () => {
     const env = { RELAYBOX_LOCAL_POSTGRES_URL: 'postgres://nobody:secret@127.0.0.1:1/postgres' };
     const run = await demo([], env);

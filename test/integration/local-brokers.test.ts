@@ -153,6 +153,15 @@ describe('local EventBridge: refuses what AWS refuses', () => {
     expect(await take(emails)).toHaveLength(2);
   });
 
+  it('treats a null field as absent', async () => {
+    const response = await fetch(bridge.endpoint, {
+      method: 'POST',
+      headers: { 'x-amz-target': 'AWSEvents.PutEvents' },
+      body: JSON.stringify({ Entries: [{ ...entry(), EventBusName: null, TraceHeader: null }] }),
+    });
+    expect(await response.json()).toMatchObject({ FailedEntryCount: 0 });
+  });
+
   it('takes what just fits', async () => {
     const answer = await put(
       entry({ Source: 's'.repeat(256), DetailType: 't'.repeat(128), Detail: nested(1000) }),

@@ -1,5 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { FunctionHost } from '../../local/host.ts';
 
@@ -43,6 +45,14 @@ describe('local: functions are real processes', () => {
     expect(second.requestId).not.toBe(first.requestId);
     expect(first.remainingMs).toBeGreaterThan(1000);
     expect(first.remainingMs).toBeLessThanOrEqual(1500);
+  });
+
+  it('keeps no result once it has returned it', async () => {
+    setFlagsFromString('--expose-gc');
+    const result = new WeakRef(await ask({}));
+    await ask({});
+    runInNewContext('gc')();
+    expect(result.deref()).toBeUndefined();
   });
 
   it('reports what a handler throws, and keeps the process', async () => {
