@@ -34,7 +34,7 @@ export function boxesOf(options: FilterOptions): readonly Box[] {
 }
 
 export const emptyLaneHint = (empty?: boolean) =>
-  empty ? '\nThis lane is empty. Check that its name is correct.' : '';
+  empty ? '\nThis lane is empty. If you expected messages here, check its name.' : '';
 
 /** An empty lane often means a typo. This is only a hint, so it never fails the command. */
 export async function isEmptyLane(target: Target, options: LaneOptions): Promise<boolean> {

@@ -22,7 +22,7 @@ export const exampleTables = (engine: EngineName) =>
 
 /** The orders example, run straight from its sources. `sqsUrl` is the endpoint of the local SQS. */
 export function exampleApp(sqsUrl: string, options: ExampleOptions = {}): App {
-  const { sweepMs = 10_000, visibilitySeconds = 60 } = options;
+  const { sweepMs = 5_000, visibilitySeconds = 60 } = options;
   const consumers = ['invoicing', 'emails'];
   const sweep = (name: string, everyMs: number) => ({ everyMs, target: { kind: 'function', name } as const });
   return {

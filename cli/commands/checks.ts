@@ -36,7 +36,7 @@ async function doctor(target: Target, options: TargetOptions & { verbose?: boole
   lines.push(
     wrong
       ? 'For more on each finding, see docs/operations.md'
-      : `${passed} of ${answer.findings.length} checks passed, and none found a problem.`,
+      : `No problems found. ${passed} of ${answer.findings.length} checks passed.`,
   );
   return { answer, text: lines.join('\n'), finding: wrong };
 }

@@ -58,7 +58,7 @@ export function addDecisions(program: Cli): void {
   add('discard')
     .description('Discards messages permanently and records your reason.')
     .examples(`${ID} --reason "see INC-12"`, '--all --type old.type --state pending --reason "retired"')
-    .requiredOption('--reason <text>', 'the reason, which is stored with each message')
+    .requiredOption('--reason <text>', 'the reason, which is stored with each message (required)')
     .choice('--state <state>', 'with --all: which messages to discard (default: failed)', discardable);
 }
 

@@ -23,7 +23,7 @@ export function addLanes(program: Cli): void {
     .description('Pauses a lane. Work in progress is allowed to finish, and no messages are lost.')
     .examples('--destination orders --reason "partner is migrating" --for 2h')
     .withLane()
-    .requiredOption('--reason <text>', 'the reason, which other operators will see')
+    .requiredOption('--reason <text>', 'the reason, which other operators will see (required)')
     .withAuthor()
     .option('--for <duration>', 'resume automatically after this duration (such as 30m, 2h or 1d)', duration)
     .option('--force', 'pause the message type even if it has no inbox handler yet')

@@ -96,7 +96,7 @@ export const catalog = {
     when: LASTING,
   },
   FunctionTimeouts: {
-    what: 'A function keeps timing out.',
+    what: 'A function keeps reaching or nearly reaching its timeout.',
     todo: 'Find out what the function is waiting for, or give it more time or memory.',
     when: LASTING,
   },

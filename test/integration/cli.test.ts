@@ -146,7 +146,7 @@ describe('changing messages', () => {
 
   it('suggests a typo if the lane is empty', async () => {
     await row(failedColumns());
-    const hint = 'This lane is empty. Check that its name is correct';
+    const hint = 'This lane is empty. If you expected messages here, check its name';
     const slip = ['--type', 'order.plcaed'] as const;
     for (const args of [
       ['requeue', '--all', ...slip, '--yes'],
