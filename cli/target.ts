@@ -33,7 +33,7 @@ export async function withTargetOf<T>(
         const answer = (await send(signed)) as Responses[Command] | null;
         if (answer?.command === request.command) return answer;
         throw new FunctionFailed(
-          `${options.function} did not return a result for "${request.command}". Check that you named the maintain function, and that it is the same version as this CLI.`,
+          `${options.function} did not return a result for "${request.command}". Check that it is the maintain function, and that it has the same version as this CLI.`,
         );
       },
     });

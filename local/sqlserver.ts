@@ -9,7 +9,7 @@ export function sqlServerUrl(): string {
   const server = process.env[serverVariable];
   if (server) return server;
   throw new UsageError(
-    `${serverVariable} is not set, and SQL Server cannot be embedded. Set the variable to a server URL, such as sqlserver://sa:password@127.0.0.1:1433/master?encrypt=false. The login must be able to create databases. To start a server, run: docker compose --profile sqlserver up -d --wait sqlserver`,
+    `${serverVariable} is not set. Relaybox has no embedded version of SQL Server, so set the variable to a server URL, such as sqlserver://sa:password@127.0.0.1:1433/master?encrypt=false. The login must be able to create databases. To start a server, run: docker compose --profile sqlserver up -d --wait sqlserver`,
   );
 }
 

@@ -81,7 +81,7 @@ async function byFunction(options: Options): Promise<MigrateAnswer> {
   const answer = await withFunction(name, (invoke) => invoke(request));
   if (!isAnswer(answer)) {
     throw new FunctionFailed(
-      `${name} did not return a migration result. Check that you named the migrate function, and that it is the same version as this CLI.`,
+      `${name} did not return a migration result. Check that it is the migrate function, and that it has the same version as this CLI.`,
     );
   }
   return answer;

@@ -56,7 +56,7 @@ function handlersWithoutInbox({ handlers, inboxes }: DeploymentFacts): Result[] 
   return [...Map.groupBy(starved, (each) => each.function)].map(([fn, types]) =>
     warning(
       fn,
-      `No inbox stores messages of type ${types.map(({ messageType }) => messageType).join(', ')} for this handler's consumer, so the handler will not receive them`,
+      `This handler's consumer has no inbox for messages of type ${types.map(({ messageType }) => messageType).join(', ')}, so the handler will not receive them`,
       'add an inbox with the same consumer, or accept this finding if another program writes to the inbox table',
     ),
   );

@@ -39,7 +39,7 @@ it('migrate on any other function returns a JSON error that names the right one'
   const wrong = await cli(['migrate', '--check', '--json', '--function', 'relay'], lambda.env);
   expect(wrong.code, wrong.stderr).toBe(1);
   expect(wrong.json()).toMatchObject({ error: { code: 'RELAYBOX_FUNCTION_FAILED' } });
-  expect(wrong.stderr).toContain('you named the migrate function');
+  expect(wrong.stderr).toContain('it is the migrate function');
 });
 
 it('the migrate function refuses other commands without migrating', async () => {

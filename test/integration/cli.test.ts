@@ -237,7 +237,7 @@ describe('through the deployed function', () => {
     expect(absent.stderr).toContain('ResourceNotFoundException');
     const wrong = await cli(['status', '--function', 'other'], lambda.env);
     expect(wrong.code).toBe(1);
-    expect(wrong.stderr).toContain('you named the maintain function');
+    expect(wrong.stderr).toContain('it is the maintain function');
     const refused = await cli(['show', 'no-uuid', '--function', 'maintain'], lambda.env);
     expect(refused.code).toBe(2);
     expect(refused.stderr).toContain('id must be a UUID');

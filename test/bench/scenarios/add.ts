@@ -54,13 +54,13 @@ export const scenario: Scenario = async (bench) => {
     },
   );
   bench.goal(
-    "Transaction time: one add ÷ a bare INSERT into the .NET package's table",
+    "Time of a transaction with one add, compared with a bare INSERT into the .NET package's table",
     ratio(one.Relaybox, one[LEGACY]),
     'at most',
     1.4,
   );
   bench.goal(
-    'Transaction time: one add ÷ a bare INSERT into the outbox table',
+    'Time of a transaction with one add, compared with a bare INSERT into the outbox table',
     ratio(one.Relaybox, one['Bare INSERT into the outbox table']),
     'at most',
     1.15,
@@ -75,7 +75,7 @@ export const scenario: Scenario = async (bench) => {
     { Relaybox: rate(add), [LEGACY]: rate(insertInto('legacy')) },
   );
   bench.goal(
-    'Transaction rate with six writers: add ÷ a bare INSERT',
+    'Transaction rate of six writers that call add, compared with a bare INSERT',
     ratio(six.Relaybox, six[LEGACY]),
     'at least',
     0.75,
@@ -96,7 +96,7 @@ export const scenario: Scenario = async (bench) => {
   );
   // The goal is what a list cost before single messages got a statement of their own.
   bench.goal(
-    'Transaction time with 100 messages: one add ÷ a bare multi-row INSERT',
+    'Time of a transaction that adds 100 messages, compared with a bare multi-row INSERT',
     ratio(hundred.Relaybox, hundred['Bare multi-row INSERT']),
     'at most',
     1.68,

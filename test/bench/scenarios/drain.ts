@@ -27,33 +27,33 @@ export const scenario: Scenario = async (bench) => {
   );
   const { 'Relaybox, rows kept': kept, 'Relaybox, rows deleted': deleted } = rates;
   bench.goal(
-    'Drain rate: the relay ÷ its statements alone',
+    "Relay's drain rate, compared with running only its SQL statements",
     ratio(kept, rates['Its statements alone, rows kept']),
     'at least',
     0.85,
   );
   bench.goal(
-    'Drain rate: the relay (deleting rows) ÷ graphile-worker',
+    "Relay's drain rate when it deletes rows, compared with graphile-worker",
     ratio(deleted, rates['graphile-worker']),
     'at least',
     1.3,
   );
   bench.goal(
-    'Drain rate: the relay (deleting rows) ÷ pg-boss',
+    "Relay's drain rate when it deletes rows, compared with pg-boss",
     ratio(deleted, rates['pg-boss']),
     'at least',
     1.6,
   );
   for (const keys of ['10 keys', '1,000 keys', 'one key per message'] as const) {
     bench.goal(
-      `Drain rate: ${keys} ÷ no keys`,
+      `Drain rate with ${keys}, compared with unkeyed messages`,
       ratio(rates[`Relaybox, rows kept, ${keys}`], kept),
       'at least',
       0.9,
     );
   }
   bench.goal(
-    'Drain rate: four relays ÷ one relay',
+    'Drain rate of four relays, compared with one relay',
     ratio(rates['Relaybox, rows kept, four relays'], kept),
     'at least',
     1,

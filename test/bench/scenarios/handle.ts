@@ -54,14 +54,19 @@ export const scenario: Scenario = async (bench) => {
     },
   );
   bench.goal(
-    'Handling rate: inboxHandler ÷ bare transactions',
+    'Handling rate of inboxHandler, compared with bare transactions',
     ratio(inbox.Relaybox, inbox[BARE]),
     'at least',
     0.75,
   );
   for (const keys of ['50 keys', '5,000 keys'] as const) {
     const value = ratio(inbox[`Relaybox, ${keys}`], inbox[BARE]);
-    bench.goal(`Handling rate: inboxHandler with ${keys} ÷ bare transactions`, value, 'at least', 0.55);
+    bench.goal(
+      `Handling rate of inboxHandler with ${keys}, compared with bare transactions`,
+      value,
+      'at least',
+      0.55,
+    );
   }
 
   const consumer = sqsConsumer({ settings, source: 'shop' }, ({ id }, { tx }) => insertInvoice(tx, id));
@@ -81,7 +86,7 @@ export const scenario: Scenario = async (bench) => {
     },
   );
   bench.goal(
-    'Handling rate: sqsConsumer ÷ bare transactions',
+    'Handling rate of sqsConsumer, compared with bare transactions',
     ratio(direct.Relaybox, direct[BARE]),
     'at least',
     0.75,

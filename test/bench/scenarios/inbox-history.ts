@@ -41,5 +41,5 @@ export const scenario: Scenario = async (bench) => {
     },
   );
   const value = ratio(times['Relaybox, with history'], times['Relaybox, empty']);
-  bench.goal(`Inbox claim time: with ${rows} ÷ with no history`, value, 'at most', 1.15);
+  bench.goal(`Inbox claim time with ${rows}, compared with a table without history`, value, 'at most', 1.15);
 };

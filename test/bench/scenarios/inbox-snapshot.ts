@@ -31,7 +31,7 @@ export const scenario: Scenario = async (bench) => {
     { [FREE]: rate(free), [HELD]: rate(held) },
   );
   bench.goal(
-    'Handling rate of inboxHandler: with a held snapshot ÷ without one',
+    'Handling rate of inboxHandler while a snapshot is held, compared with the normal rate',
     ratio(rates[HELD], rates[FREE]),
     'at least',
     0.7,
@@ -41,7 +41,7 @@ export const scenario: Scenario = async (bench) => {
     { [FREE]: free.latency, [HELD]: held.latency },
   );
   bench.goal(
-    'Time to handle one message: with a held snapshot ÷ without one',
+    'Time to handle one message while a snapshot is held, compared with the normal time',
     ratio(times[HELD], times[FREE]),
     'at most',
     2,
@@ -57,7 +57,7 @@ export const scenario: Scenario = async (bench) => {
     { [FREE]: rate(free, 10), [HELD]: rate(held, 10) },
   );
   bench.goal(
-    'Handling rate of inboxHandler on ten busy keys: with a held snapshot ÷ without one',
+    'Handling rate of inboxHandler on ten busy keys while a snapshot is held, compared with the normal rate',
     ratio(keyed[HELD], keyed[FREE]),
     'at least',
     0.7,

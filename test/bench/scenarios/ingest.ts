@@ -48,9 +48,14 @@ export const scenario: Scenario = async (bench) => {
     );
     for (const size of ['1,000', '10,000'] as const) {
       const value = ratio(rates[`Relaybox, batch ${size}`], rates['Relaybox, batch 100']);
-      bench.goal(`${title}: rate at batch size ${size} ÷ rate at batch size 100`, value, 'at least', 1);
+      bench.goal(`${title}: rate at batch size ${size}, compared with batch size 100`, value, 'at least', 1);
     }
     const value = ratio(rates['Relaybox, batch 1,000'], rates['Relaybox, batch 1,000 of duplicates']);
-    bench.goal(`${title}: time for duplicates ÷ time for new messages`, value, 'at most', 0.8);
+    bench.goal(
+      `${title}: time to skip duplicates, compared with storing new messages`,
+      value,
+      'at most',
+      0.8,
+    );
   }
 };

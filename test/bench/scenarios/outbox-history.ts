@@ -20,7 +20,7 @@ export const scenario: Scenario = async (bench) => {
     },
   );
   bench.goal(
-    `Outbox claim time: with ${rows} ÷ with no history`,
+    `Outbox claim time with ${rows}, compared with a table without history`,
     ratio(times['Relaybox, with history'], times['Relaybox, empty']),
     'at most',
     1.15,

@@ -21,7 +21,7 @@ export const scenario: Scenario = async (bench) => {
     { [FREE]: drainRate(free, messages), [HELD]: drainRate({ ...held, fill }, messages) },
   );
   bench.goal(
-    'Drain rate: with a held snapshot ÷ without one',
+    'Drain rate while a snapshot is held, compared with the normal rate',
     ratio(rates[HELD], rates[FREE]),
     'at least',
     0.7,
@@ -42,7 +42,7 @@ export const scenario: Scenario = async (bench) => {
     { [FREE]: oneMessage(free), [HELD]: oneMessage(held) },
   );
   bench.goal(
-    'Time to publish one message: with a held snapshot ÷ without one',
+    'Time to publish one message while a snapshot is held, compared with the normal time',
     ratio(times[HELD], times[FREE]),
     'at most',
     2,
