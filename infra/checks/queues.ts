@@ -144,7 +144,7 @@ function retention(subject: string, queue: QueueFacts, role: Role, days: number)
     `set maintenance: { ${prop}: Duration.days(${Math.floor(seconds / DAY) + 1}) }`;
   if (archive && days * DAY > longest.seconds) {
     const age = latest === Infinity ? 'of any age' : `up to ${duration(archive.seconds)} old`;
-    const message = `${kept}, but ${archive.id} can replay events ${age}, and each event can then spend ${longest.sum}. Replayed events would be handled twice`;
+    const message = `${kept}, but ${archive.id} can replay events ${age}. A replayed event can then be delayed further: ${longest.sum}. Such an event would be handled twice`;
     const otherwise = latest === Infinity ? '' : `, or ${outlast(latest)}`;
     return answer(subject, message, `shorten the archive's retention period${otherwise}`);
   }

@@ -43,7 +43,7 @@ export function orphans(rows: readonly Row[]): readonly Found[] {
 export function stranded(row: Row | undefined): readonly Found[] {
   return counted(row, (count) =>
     problem(
-      `Handlers cannot find ${plural(count, 'inbox message')} whose partition key is missing from the keys table.`,
+      `The keys table is missing the partition key of ${plural(count, 'inbox message')}. Handlers cannot find a message without its key.`,
       REPAIRED,
     ),
   );

@@ -12,7 +12,7 @@ const TANGLED =
 /** The error for a statement that would end the transaction. */
 export function controlRefused(words: string): TransactionError {
   return new TransactionError(
-    `${words.toUpperCase()} was refused: Relaybox manages this transaction so that your writes and messages commit together. To roll back, throw an error. To nest a transaction, use a separate tx.query() call for each statement that begins or ends it`,
+    `${words.toUpperCase()} was refused: Relaybox manages this transaction so that your writes and messages commit together. To roll back, throw an error. To nest a transaction, send its opening and closing statements in their own tx.query() calls`,
   );
 }
 

@@ -72,7 +72,7 @@ export const scenario: Scenario = async (bench) => {
       },
     );
     bench.goal(
-      `Relay's publishing rate to ${name} (${ms} ms of added latency), compared with the SDK alone`,
+      `The relay's publishing rate to ${name} (${ms} ms of added latency), compared with the SDK alone`,
       ratio(rates.Relaybox, rates['The SDK alone']),
       'at least',
       goal,

@@ -27,19 +27,19 @@ export const scenario: Scenario = async (bench) => {
   );
   const { 'Relaybox, rows kept': kept, 'Relaybox, rows deleted': deleted } = rates;
   bench.goal(
-    "Relay's drain rate, compared with running only its SQL statements",
+    "The relay's drain rate, compared with running only its SQL statements",
     ratio(kept, rates['Its statements alone, rows kept']),
     'at least',
     0.85,
   );
   bench.goal(
-    "Relay's drain rate when it deletes rows, compared with graphile-worker",
+    "The relay's drain rate when it deletes rows, compared with graphile-worker",
     ratio(deleted, rates['graphile-worker']),
     'at least',
     1.3,
   );
   bench.goal(
-    "Relay's drain rate when it deletes rows, compared with pg-boss",
+    "The relay's drain rate when it deletes rows, compared with pg-boss",
     ratio(deleted, rates['pg-boss']),
     'at least',
     1.6,

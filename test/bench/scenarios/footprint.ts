@@ -45,7 +45,7 @@ export const scenario: Scenario = async (bench) => {
     { Relaybox: () => measure('relay', IMPORT), 'pg and the SQS client': () => measure('drivers', IMPORT) },
   );
   bench.goal(
-    "Relay's import time, compared with importing only pg and the SQS client",
+    "The relay's import time, compared with importing only pg and the SQS client",
     ratio(imports.Relaybox, imports['pg and the SQS client']),
     'at most',
     1.15,

@@ -49,7 +49,12 @@ export const scenario: Scenario = async (bench) => {
     inAll.push(await invoke({ Records: [{ eventSource: 'aws:sqs', messageId: '1', body: '{}' }] }));
     sweeps.push(await invoke({}));
   }
-  bench.goal('Round trips before a warm relay sends one message', median(beforeSend), 'at most', 3);
+  bench.goal(
+    'Round trips that a warm relay makes before it sends a message',
+    median(beforeSend),
+    'at most',
+    3,
+  );
   bench.goal('Round trips in the whole invocation', median(inAll), 'at most', 6);
   bench.goal('Round trips in an empty sweep', median(sweeps), 'at most', 2);
 };
