@@ -1,9 +1,12 @@
 import { execFile } from 'node:child_process';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, inject, onTestFinished, test, vi } from 'vitest';
+import { schemaVersion } from '../../shared/engines/postgres/schema/migration-files.ts';
 import type { BuiltRelease } from '../releases/build.ts';
+import { recordedPath } from '../releases/releases.ts';
 import { startBrokers } from '../releases/support/brokers.ts';
 import { expectBlocksHold, expectKeysResume, maintain, useDatabase } from '../releases/support/checks.ts';
 import { installed, workingTree } from '../releases/support/installation.ts';
@@ -89,13 +92,14 @@ test('from 0.1.0 after the migrate and maintain of 0.2.0: the keys that they fre
 });
 
 test.each(builds)(
-  'the migrate of $version refuses the new schema, so its repairs undo nothing',
+  'the migrate of $version undoes nothing: it refuses a newer schema, and finds no work in its own',
   async (release) => {
     const { pool } = await useDatabase();
     const { postgres } = await installed(release);
     await today.postgres.migrate(pool, today.postgres.postgresNames());
-    await expect(postgres.migrate(pool, postgres.postgresNames())).rejects.toMatchObject({
-      name: 'SchemaError',
-    });
+    const migrating = postgres.migrate(pool, postgres.postgresNames());
+    if (readdirSync(recordedPath(release, 'migrations/postgres')).length < schemaVersion)
+      await expect(migrating).rejects.toMatchObject({ name: 'SchemaError' });
+    else await expect(migrating).resolves.toMatchObject({ applied: [] });
   },
 );
