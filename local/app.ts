@@ -1,6 +1,6 @@
 import type { Target as EventTarget } from '@aws-sdk/client-eventbridge';
-import type { EventPattern } from './event-pattern.ts';
-import type { FunctionSpec } from './function-process.ts';
+import type { FunctionSpec } from './processes/function-process.ts';
+import type { EventPattern } from './stand-ins/event-pattern.ts';
 import type { Timing } from './triggers/schedule.ts';
 
 /** A deployment as the laptop runs it. It comes from a synthesised CDK app, or from `example.ts`. */

@@ -1,8 +1,8 @@
 import { fileURLToPath } from 'node:url';
 import type { App, Channel } from './app.ts';
-import type { EngineName } from './database.ts';
-import type { FunctionSpec } from './function-process.ts';
-import { localAws, redrivePolicy } from './sqs.ts';
+import type { EngineName } from './database/database.ts';
+import type { FunctionSpec } from './processes/function-process.ts';
+import { localAws, redrivePolicy } from './stand-ins/sqs.ts';
 
 /** What the demo changes in the example. */
 export interface ExampleOptions {

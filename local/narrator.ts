@@ -1,6 +1,6 @@
 import { parseObject } from '../shared/message/envelope/json.ts';
-import type { AcceptedEvent } from './eventbridge.ts';
-import type { InvocationReport } from './host.ts';
+import type { InvocationReport } from './processes/host.ts';
+import type { AcceptedEvent } from './stand-ins/eventbridge.ts';
 
 /** Prints the flow of messages, one line per step. */
 export class Narrator {

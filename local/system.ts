@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import type { App } from './app.ts';
-import { type Brokers, deliver, provision } from './brokers.ts';
+import { type Brokers, deliver, provision } from './brokers/brokers.ts';
 import type { Cleanup } from './cleanup.ts';
-import { eventText } from './eventbridge.ts';
-import { FunctionHost, type HostOptions } from './host.ts';
+import { FunctionHost, type HostOptions } from './processes/host.ts';
+import { eventText } from './stand-ins/eventbridge.ts';
 import { type HttpTrigger, startHttpTrigger } from './triggers/http.ts';
 import { QueueTrigger, type QueueTriggerOptions } from './triggers/queue.ts';
 import { Schedule } from './triggers/schedule.ts';

@@ -1,6 +1,6 @@
 import { admin } from '#engine';
 import { withOldRequests } from '../../shared/deprecated/operations.ts';
-import { maintainFor } from '../../shared/lambda/maintain.ts';
+import { maintainFor } from '../../shared/lambda/functions/maintain.ts';
 
 /** Runs retention and metrics on a schedule, and answers operators' commands. */
 export const handler = withOldRequests(maintainFor(admin)());

@@ -1,6 +1,6 @@
 import { admin } from '#engine';
 import { withOldRequests } from '../../shared/deprecated/operations.ts';
-import { migrateFor } from '../../shared/lambda/migrate.ts';
+import { migrateFor } from '../../shared/lambda/functions/migrate.ts';
 
 /** Brings the tables to this build's version, at deploy. */
 export const handler = withOldRequests(migrateFor(admin)());

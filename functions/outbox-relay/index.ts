@@ -1,5 +1,5 @@
 import { relayEngine } from '#engine';
-import { relayFor } from '../../shared/lambda/relay.ts';
+import { relayFor } from '../../shared/lambda/functions/relay.ts';
 
 // Every deployed relay sends wakes. Loading the SDK during Lambda's init phase keeps it out of the first invocation.
 await import('../../shared/publish/sqs.ts');

@@ -5,7 +5,7 @@ import { SqsEventSource } from 'aws-cdk-lib/aws-lambda-event-sources';
 import * as sqs from 'aws-cdk-lib/aws-sqs';
 import { Construct } from 'constructs';
 import { defined } from '../../shared/core/input.ts';
-import { typeDigest } from '../../shared/lambda/wake.ts';
+import { typeDigest } from '../../shared/lambda/runtime/wake.ts';
 import { laneLabel } from '../../shared/operations/format.ts';
 import { LATEST_SECONDS } from '../../shared/publish/waker.ts';
 import { VISIBILITY_FACTOR } from '../checks/queues.ts';

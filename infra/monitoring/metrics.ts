@@ -9,7 +9,7 @@ const FIVE_MINUTES = Duration.minutes(5);
 type DimensionsMap = Record<string, string>;
 type Statistic = 'Maximum' | 'Sum';
 
-/** Reads what `shared/lambda/telemetry.ts` writes: one series per service at `essential`, one per lane at `full`. */
+/** Reads what `shared/lambda/runtime/telemetry.ts` writes: one series per service at `essential`, one per lane at `full`. */
 export class RelayboxMetrics {
   readonly #service: string;
   readonly #namespace: string;

@@ -1,7 +1,7 @@
 import { cpSync, existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { FunctionSpec } from '../function-process.ts';
+import type { FunctionSpec } from '../processes/function-process.ts';
 import type { Resource } from './resolver.ts';
 
 /** The parts of `AWS::Lambda::Function` that matter locally. */

@@ -1,6 +1,6 @@
 import type { App, Channel, Route, Target } from '../app.ts';
-import type { EngineName } from '../database.ts';
-import type { EventPattern } from '../event-pattern.ts';
+import type { EngineName } from '../database/database.ts';
+import type { EventPattern } from '../stand-ins/event-pattern.ts';
 import { type FunctionProperties, functionSpec } from './functions.ts';
 import { Resolver, type Resource, type Site } from './resolver.ts';
 import type { Stack } from './stacks.ts';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { localArn, localAws } from '../sqs.ts';
+import { localArn, localAws } from '../stand-ins/sqs.ts';
 import type { Declaration, Stack } from './stacks.ts';
 
 /** A resource whose references are resolved to local names, ARNs and URLs. */

@@ -1,6 +1,6 @@
 import { parseNumbers } from '../../shared/message/numbers.ts';
 import type { Target } from '../app.ts';
-import { valueAt } from '../event-pattern.ts';
+import { valueAt } from '../stand-ins/event-pattern.ts';
 import { awsCron, type Timing } from '../triggers/schedule.ts';
 
 /** A target of `AWS::Events::Rule` or `AWS::Scheduler::Schedule`. */

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { startBrokers } from '../built-in-brokers.ts';
+import { startBrokers } from '../brokers/built-in.ts';
 import type { Cleanup } from '../cleanup.ts';
-import { openDatabase, runSqlFiles } from '../database.ts';
+import { openDatabase, runSqlFiles } from '../database/database.ts';
 import { type ExampleOptions, exampleApp, exampleTables } from '../example.ts';
 import { deploy } from '../system.ts';
 import { Deliveries } from './deliveries.ts';

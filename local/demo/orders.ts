@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { FunctionHost } from '../host.ts';
+import type { FunctionHost } from '../processes/host.ts';
 import { httpEvent } from '../triggers/http.ts';
 import { harmless, items } from './misbehaviour.ts';
 import { pick, seeded } from './random.ts';

@@ -1,4 +1,4 @@
-import type { BuiltInBrokers } from '../built-in-brokers.ts';
+import type { BuiltInBrokers } from '../brokers/built-in.ts';
 import type { LocalSystem } from '../system.ts';
 
 /** The demo runs on the built-in brokers, because it injects faults into them. */

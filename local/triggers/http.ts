@@ -3,9 +3,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { APIGatewayProxyResult, APIGatewayProxyStructuredResultV2 } from 'aws-lambda';
 import { errorText } from '../../shared/core/error-text.ts';
 import type { Route } from '../app.ts';
-import { InvocationFailed } from '../function-process.ts';
-import type { FunctionHost } from '../host.ts';
 import { answerJson, BodyTooLarge, closeNow, listenOnLoopback, readBody } from '../http.ts';
+import { InvocationFailed } from '../processes/function-process.ts';
+import type { FunctionHost } from '../processes/host.ts';
 
 export interface HttpTriggerOptions {
   readonly host: FunctionHost;

@@ -4,9 +4,9 @@ import type { SQSRecord } from 'aws-lambda';
 import { deleteRecords, receiveRecords } from '../../shared/host/records.ts';
 import { parseObject } from '../../shared/message/envelope/json.ts';
 import type { Poller } from '../app.ts';
-import { matches } from '../event-pattern.ts';
-import type { FunctionHost } from '../host.ts';
-import { type LocalQueue, localClient } from '../sqs.ts';
+import type { FunctionHost } from '../processes/host.ts';
+import { matches } from '../stand-ins/event-pattern.ts';
+import { type LocalQueue, localClient } from '../stand-ins/sqs.ts';
 
 export interface QueueTriggerOptions extends Omit<Poller, 'queue'> {
   readonly host: Pick<FunctionHost, 'invoke'>;

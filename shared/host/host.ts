@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { Deadline } from '../core/deadline.ts';
 import { defaults } from '../core/defaults.ts';
 import { between, flag, text, whole } from '../core/input.ts';
-import { closeConnections, closeIdleConnections } from '../lambda/connections.ts';
+import { closeConnections, closeIdleConnections } from '../lambda/runtime/connections.ts';
 import { type Health, healthOf, serveHealth } from './health.ts';
 import { type Job, Worker } from './worker.ts';
 

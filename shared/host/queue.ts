@@ -1,8 +1,8 @@
 import { GetQueueAttributesCommand } from '@aws-sdk/client-sqs';
 import { DatabaseUnavailable } from '../core/errors.ts';
-import { once } from '../lambda/connections.ts';
-import type { IngestFunction } from '../lambda/ingest.ts';
-import type { InvocationContext } from '../lambda/invocation.ts';
+import type { IngestFunction } from '../lambda/functions/ingest.ts';
+import { once } from '../lambda/runtime/connections.ts';
+import type { InvocationContext } from '../lambda/runtime/invocation.ts';
 import { regionOf } from '../publish/client.ts';
 import { sqsClient } from '../publish/sqs.ts';
 import { deleteRecords, receiveRecords } from './records.ts';

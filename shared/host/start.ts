@@ -2,15 +2,15 @@
 import * as v from 'valibot';
 import { text, whole } from '../core/input.ts';
 import type { AdminEngine } from '../engines/common/admin.ts';
-import { readSettings } from '../lambda/config.ts';
-import type { Connector, InboxEngine, RelayConnections } from '../lambda/engine.ts';
-import type { InboxHandlerFunction } from '../lambda/inbox-handler.ts';
-import { type IngestFunctionOptions, ingestFor, ingestRules } from '../lambda/ingest.ts';
-import type { InvocationContext } from '../lambda/invocation.ts';
-import { type MaintainFunctionOptions, maintainFor } from '../lambda/maintain.ts';
-import { checkOptions } from '../lambda/options.ts';
-import { type RelayFunctionOptions, relayFor, relayRules } from '../lambda/relay.ts';
-import { POLL } from '../lambda/wake-event.ts';
+import type { InboxHandlerFunction } from '../lambda/functions/inbox-handler.ts';
+import { type IngestFunctionOptions, ingestFor, ingestRules } from '../lambda/functions/ingest.ts';
+import { type MaintainFunctionOptions, maintainFor } from '../lambda/functions/maintain.ts';
+import { type RelayFunctionOptions, relayFor, relayRules } from '../lambda/functions/relay.ts';
+import type { Connector, InboxEngine, RelayConnections } from '../lambda/runtime/engine.ts';
+import type { InvocationContext } from '../lambda/runtime/invocation.ts';
+import { POLL } from '../lambda/runtime/wake-event.ts';
+import { readSettings } from '../lambda/settings/environment.ts';
+import { checkOptions } from '../lambda/settings/options.ts';
 import { type Host, type HostOptions, hostRules, startHost } from './host.ts';
 import type { Job } from './worker.ts';
 

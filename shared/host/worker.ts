@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffSeconds } from '../core/backoff.ts';
 import { Deadline } from '../core/deadline.ts';
 import { errorText } from '../core/error-text.ts';
-import type { InvocationContext } from '../lambda/invocation.ts';
-import { lambdaTelemetry } from '../lambda/telemetry.ts';
+import type { InvocationContext } from '../lambda/runtime/invocation.ts';
+import { lambdaTelemetry } from '../lambda/runtime/telemetry.ts';
 
 /**
  * - `starting`: the first run has not ended yet.

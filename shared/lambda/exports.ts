@@ -10,19 +10,19 @@ export {
 export { drop, type MappedMessage, type Mapping, type Opened } from '../message/envelope/mapping.ts';
 export type { SqsRecord } from '../message/envelope/record.ts';
 export { typeOrmManager } from '../transaction/typeorm.ts';
-export { closeConnections } from './connections.ts';
-export type { InboxHandlerFunction } from './inbox-handler.ts';
-export type { InboxBatchHandlerOptions, InboxHandlerOptions } from './inbox-handler-options.ts';
-export type { IngestFunction, IngestFunctionOptions } from './ingest.ts';
-export type { RelayFunction, RelayFunctionOptions } from './relay.ts';
-export type { SqsConsumerFunction, SqsConsumerOptions } from './sqs-consumer.ts';
-export type { BoundInbox } from './transaction/bound-boxes.ts';
-export type { BoundOutbox, FullBoundOutbox } from './transaction/bound-outbox.ts';
-export type { TransactionTools } from './transaction/managed.ts';
+export type { InboxHandlerFunction } from './functions/inbox-handler.ts';
+export type { InboxBatchHandlerOptions, InboxHandlerOptions } from './functions/inbox-handler-options.ts';
+export type { IngestFunction, IngestFunctionOptions } from './functions/ingest.ts';
+export type { RelayFunction, RelayFunctionOptions } from './functions/relay.ts';
+export type { SqsConsumerFunction, SqsConsumerOptions } from './functions/sqs-consumer.ts';
 export type {
   FullTransactionalContext,
   TransactionalContext,
   TransactionalMiddleware,
   TransactionalOptions,
-} from './transactional.ts';
-export type { WithTransactionOptions } from './with-transaction.ts';
+} from './functions/transactional.ts';
+export type { WithTransactionOptions } from './functions/with-transaction.ts';
+export { closeConnections } from './runtime/connections.ts';
+export type { BoundInbox } from './transaction/bound-boxes.ts';
+export type { BoundOutbox, FullBoundOutbox } from './transaction/bound-outbox.ts';
+export type { TransactionTools } from './transaction/managed.ts';

@@ -1,5 +1,5 @@
 import { CONSUMER_WORKERS } from '../core/digest.ts';
-import type { Operations } from './operations.ts';
+import type { Operations } from './port.ts';
 import type { Unseen } from './responses.ts';
 
 /** Adds the `sqsConsumer`s to an answer that would otherwise look complete. Their messages never reach the database. */

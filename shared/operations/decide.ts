@@ -3,7 +3,7 @@ import { Deadline } from '../core/deadline.ts';
 import { storable } from '../core/text.ts';
 import type { LaneLease } from '../outbox/store/store.ts';
 import { list } from './list.ts';
-import type { InboxChanges, Operations, OutboxLeases, Rows } from './operations.ts';
+import type { InboxChanges, Operations, OutboxLeases, Rows } from './port.ts';
 import { demand, isFiltered, namedBox, type RequestOf } from './requests.ts';
 import type { Box, Changed, DecisionResponse, Refused } from './responses.ts';
 import type { Row } from './rows.ts';

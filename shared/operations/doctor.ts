@@ -4,7 +4,7 @@ import { type Check, type Found, problem, warning } from './findings.ts';
 import { duration, laneLabel, oneLine, plural, rateText } from './format.ts';
 import { LATE_SECONDS, ofAlikeFailures, ofLanes } from './lane-findings.ts';
 import { isAtRate, isUnhandled } from './lane-state.ts';
-import type { Deployment, Operations } from './operations.ts';
+import type { Deployment, Operations } from './port.ts';
 import type { RequestOf } from './requests.ts';
 import type {
   DoctorResponse,

@@ -1,7 +1,7 @@
 import { Deadline } from '../core/deadline.ts';
 import { laneLabel } from './format.ts';
 import { cursorOf, laneOf, queryOf } from './list.ts';
-import type { Operations } from './operations.ts';
+import type { Operations } from './port.ts';
 import { groupId, patternOf } from './reasons.ts';
 import type { RequestOf } from './requests.ts';
 import type { Box, FailureGroup, GroupsResponse } from './responses.ts';

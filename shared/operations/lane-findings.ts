@@ -2,7 +2,7 @@ import type { Found } from './findings.ts';
 import { amount, duration, laneFlags, laneLabel, oneLine, plural, rateText, total } from './format.ts';
 import { Tally } from './groups.ts';
 import { isAtRate, isUnhandled, isUnserved } from './lane-state.ts';
-import type { Operations } from './operations.ts';
+import type { Operations } from './port.ts';
 import type { Action, LaneStatus, StatusResponse } from './responses.ts';
 
 /** A lane is late once its oldest due message is this old. */

@@ -1,7 +1,7 @@
 import * as v from 'valibot';
 import { Deadline } from '../core/deadline.ts';
 import { fromText } from '../core/input.ts';
-import type { ListQuery, Operations, SortColumn } from './operations.ts';
+import type { ListQuery, Operations, SortColumn } from './port.ts';
 import { groupId, patternOf } from './reasons.ts';
 import { demand, type Filter, namedBox, type RequestOf } from './requests.ts';
 import type { Box, LaneName, ListedMessage, ListResponse, Place } from './responses.ts';

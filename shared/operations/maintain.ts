@@ -6,7 +6,7 @@ import { laneLabel, plural } from './format.ts';
 import { isUnhandled, isUnserved } from './lane-state.ts';
 import { cursorOf, queryOf } from './list.ts';
 import { operate } from './operate.ts';
-import type { Deployment, MaintenanceStore, Operations } from './operations.ts';
+import type { Deployment, MaintenanceStore, Operations } from './port.ts';
 import { removeEnded, retentionDays } from './purge.ts';
 import type { LaneStatus, Purgeable } from './responses.ts';
 import type { Row } from './rows.ts';

@@ -3,7 +3,7 @@ import { nearMiss } from '../core/names.ts';
 import { laneLabel } from './format.ts';
 import { isEmpty } from './lane-state.ts';
 import { laneOf } from './list.ts';
-import type { Deployment, Operations } from './operations.ts';
+import type { Deployment, Operations } from './port.ts';
 import { demand, namedLane, type RequestOf } from './requests.ts';
 import type { LaneName, LaneResponse } from './responses.ts';
 import { laneStatus } from './status.ts';

@@ -1,6 +1,6 @@
 import { Deadline } from '../core/deadline.ts';
 import { defaults } from '../core/defaults.ts';
-import type { Deployment, Operations, Purges } from './operations.ts';
+import type { Deployment, Operations, Purges } from './port.ts';
 import type { RequestOf } from './requests.ts';
 import { demand } from './requests.ts';
 import { type Count, countLimit, type Purgeable, type PurgeResponse } from './responses.ts';

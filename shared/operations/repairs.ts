@@ -1,7 +1,7 @@
 import type { Deadline } from '../core/deadline.ts';
 import type { LaneLease } from '../outbox/store/store.ts';
 import { underLeases } from './decide.ts';
-import type { MaintenanceStore, Operations } from './operations.ts';
+import type { MaintenanceStore, Operations } from './port.ts';
 import type { Row } from './rows.ts';
 
 /** Keys per page of a walk. */

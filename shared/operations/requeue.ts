@@ -2,7 +2,7 @@ import { storable } from '../core/text.ts';
 import { isJson } from '../message/envelope/json.ts';
 import { newId } from '../message/id.ts';
 import { type Decision, decide, done } from './decide.ts';
-import type { Deployment, Operations } from './operations.ts';
+import type { Deployment, Operations } from './port.ts';
 import { retentionDays } from './purge.ts';
 import { demand, type RequestOf } from './requests.ts';
 import type { DecisionResponse } from './responses.ts';

@@ -4,7 +4,7 @@ import { isUuid } from '../message/id.ts';
 import { parseJson } from '../message/numbers.ts';
 import { nesting } from '../message/serialise.ts';
 import { listed } from './list.ts';
-import { type Operations, originalHeader } from './operations.ts';
+import { type Operations, originalHeader } from './port.ts';
 import { demand, type RequestOf } from './requests.ts';
 import type { Box, ShownMessage, ShowResponse } from './responses.ts';
 import type { Row } from './rows.ts';

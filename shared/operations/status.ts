@@ -1,8 +1,8 @@
-import { StartLog } from '../inbox/limits/start-log.ts';
+import { StartLog } from '../inbox/worker/limits/start-log.ts';
 import { UNREADABLE_TYPE } from '../message/envelope/names.ts';
 import { laneLabel } from './format.ts';
 import { laneOf } from './list.ts';
-import type { Deployment, Operations } from './operations.ts';
+import type { Deployment, Operations } from './port.ts';
 import {
   type Box,
   type BreakerStatus,

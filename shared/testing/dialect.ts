@@ -2,8 +2,8 @@ import type { DriverRow } from '../core/values.ts';
 import { connect } from '../engines/postgres/driver/connections.ts';
 import { postgresNames } from '../engines/postgres/names.ts';
 import { migrate } from '../engines/postgres/schema/migrate.ts';
-import type { Engine } from '../lambda/engine.ts';
 import { postgres } from '../lambda/postgres/engine.ts';
+import type { Engine } from '../lambda/runtime/engine.ts';
 import { psql } from './migrations/psql.ts';
 import type { ScriptSyntax } from './migrations/script.ts';
 

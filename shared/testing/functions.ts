@@ -1,8 +1,8 @@
 import type { Context } from 'aws-lambda';
 import { ConfigurationError } from '../core/errors.ts';
 import type { Logger, MetricName, Telemetry } from '../core/telemetry.ts';
-import type { Settings } from '../lambda/config.ts';
-import { HARNESS, type Harness, type Receiver } from '../lambda/harness.ts';
+import { HARNESS, type Harness, type Receiver } from '../lambda/runtime/harness.ts';
+import type { Settings } from '../lambda/settings/environment.ts';
 import { lambdaContext } from './events.ts';
 
 /** A function as you export it to Lambda. It may be wrapped, as long as the wrapper passes the context on. */

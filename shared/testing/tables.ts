@@ -1,4 +1,4 @@
-import { StartLog } from '../inbox/limits/start-log.ts';
+import { StartLog } from '../inbox/worker/limits/start-log.ts';
 import type { Catalogue, PayloadInput } from '../message/catalogue.ts';
 import { applicationHeaders } from '../message/envelope/names.ts';
 import { type Headers, type Message, type OutboxRow, State } from '../message/message.ts';

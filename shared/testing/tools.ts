@@ -1,6 +1,6 @@
 import { ConfigurationError } from '../core/errors.ts';
 import { silent } from '../core/telemetry.ts';
-import { addToInbox } from '../inbox/add.ts';
+import { addToInbox } from '../inbox/add/add.ts';
 import type { NewInboxRow } from '../inbox/store/store.ts';
 import type { BoundInbox } from '../lambda/transaction/bound-boxes.ts';
 import type { BasicContext, HandlerContextOf } from '../lambda/transaction/bound-handler.ts';

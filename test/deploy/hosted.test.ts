@@ -5,9 +5,9 @@ import { Database, Relaybox, type SecretDatabaseOptions } from '../../infra/inde
 import { connect } from '../../shared/engines/postgres/driver/connections.ts';
 import { postgresNames } from '../../shared/engines/postgres/names.ts';
 import { migrate } from '../../shared/engines/postgres/schema/migrate.ts';
-import { readSettings, type Settings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { migrateFor } from '../../shared/lambda/migrate.ts';
+import { migrateFor } from '../../shared/lambda/functions/migrate.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings, type Settings } from '../../shared/lambda/settings/environment.ts';
 import { lambdaContext, sqsEvent } from '../../shared/testing/events.ts';
 import { createDatabase, type TestDatabase } from '../support/database.ts';
 import { adminEngine } from '../support/engine/lambda.ts';

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DeleteMessageCommand, type Message, ReceiveMessageCommand } from '@aws-sdk/client-sqs';
 import type { SQSRecord } from 'aws-lambda';
-import type { FunctionHost } from '../../local/host.ts';
-import type { LocalQueue } from '../../local/sqs.ts';
+import type { FunctionHost } from '../../local/processes/host.ts';
+import type { LocalQueue } from '../../local/stand-ins/sqs.ts';
 import { failedRecords } from '../../local/triggers/queue.ts';
 import { toRecord } from '../../shared/host/records.ts';
 import { sqsClient } from '../../shared/publish/sqs.ts';

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from 'vitest';
 import { Deadline } from '../../shared/core/deadline.ts';
 import { Rejected, Unavailable } from '../../shared/core/errors.ts';
-import { handleDue } from '../../shared/inbox/handling.ts';
+import { handleDue } from '../../shared/inbox/worker/handle-due.ts';
 import { random } from '../../shared/store-suite/case.ts';
 import { engine } from '../support/engine/engine.ts';
 import { handlingOn, type TestHandler, withCommit } from '../support/engine/handling.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { FunctionHost } from '../../local/host.ts';
+import { FunctionHost } from '../../local/processes/host.ts';
 import { engine } from '../support/engine/engine.ts';
 import type { EngineDatabase } from '../support/engine/test-engine.ts';
 import { not } from '../support/engine/values.ts';

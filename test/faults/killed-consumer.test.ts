@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { LocalQueue } from '../../local/sqs.ts';
+import type { LocalQueue } from '../../local/stand-ins/sqs.ts';
 import { createRelayWorld, quick, type RelayWorld } from '../support/engine/relay-world.ts';
 import { until } from '../support/until.ts';
 import type { Fate } from './children/points.ts';

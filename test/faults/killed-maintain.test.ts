@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { InvocationFailed } from '../../local/function-process.ts';
+import { InvocationFailed } from '../../local/processes/function-process.ts';
 import type { MaintainReport } from '../../shared/operations/maintain.ts';
 import { failedColumns } from '../support/engine/operations.ts';
 import { createRelayWorld, type RelayWorld } from '../support/engine/relay-world.ts';

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { expect, onTestFinished, test } from 'vitest';
-import { FunctionHost } from '../../local/host.ts';
+import { FunctionHost } from '../../local/processes/host.ts';
 import { engine } from '../support/engine/engine.ts';
 import { daysAgo } from '../support/engine/values.ts';
 import { inboxRow } from '../support/inbox-rows.ts';

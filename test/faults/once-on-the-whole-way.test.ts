@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { seeded } from '../../local/demo/random.ts';
-import type { LocalQueue } from '../../local/sqs.ts';
+import type { LocalQueue } from '../../local/stand-ins/sqs.ts';
 import { engine } from '../support/engine/engine.ts';
 import { createRelayWorld, type RelayWorld } from '../support/engine/relay-world.ts';
 import { not } from '../support/engine/values.ts';

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DeleteMessageBatchCommand, ReceiveMessageCommand } from '@aws-sdk/client-sqs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { LocalQueue } from '../../local/sqs.ts';
+import type { LocalQueue } from '../../local/stand-ins/sqs.ts';
 import { Deadline } from '../../shared/core/deadline.ts';
 import { silent } from '../../shared/core/telemetry.ts';
 import { toRecord } from '../../shared/host/records.ts';
-import { handleDue } from '../../shared/inbox/handling.ts';
-import { ingest } from '../../shared/inbox/ingest.ts';
+import { ingest } from '../../shared/inbox/sqs/ingest.ts';
+import { handleDue } from '../../shared/inbox/worker/handle-due.ts';
 import type { SqsRecord } from '../../shared/message/envelope/read.ts';
 import { sqsClient } from '../../shared/publish/sqs.ts';
 import { engine } from '../support/engine/engine.ts';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Fault } from '../../local/faults.ts';
+import type { Fault } from '../../local/stand-ins/faults.ts';
 import { engine } from '../support/engine/engine.ts';
 import { createRelayWorld, quick, type RelayWorld } from '../support/engine/relay-world.ts';
 import type { EngineDatabase } from '../support/engine/test-engine.ts';

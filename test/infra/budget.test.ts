@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { readSettings, type Settings } from '../../shared/lambda/config.ts';
 import { closeConnections, createIngest, sqsConsumer } from '../../shared/lambda/postgres/index.ts';
+import { readSettings, type Settings } from '../../shared/lambda/settings/environment.ts';
 import { lambdaContext, sqsEvent } from '../../shared/testing/events.ts';
 import { createMigratedDatabase } from '../support/migrated.ts';
 

@@ -3,7 +3,7 @@ import { Duration } from 'aws-cdk-lib';
 import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
 import { describe, expect, it, vi } from 'vitest';
 import { essentialMetrics } from '../../shared/core/telemetry.ts';
-import { lambdaTelemetry } from '../../shared/lambda/telemetry.ts';
+import { lambdaTelemetry } from '../../shared/lambda/runtime/telemetry.ts';
 import { alarmsOf, bodyOf, monitored, textOf, widgetsOf } from './monitoring-parts.ts';
 
 vi.setConfig({ testTimeout: 120_000 });

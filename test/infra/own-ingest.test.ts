@@ -6,7 +6,7 @@ import { type App, Duration, aws_lambda as lambda } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { InboxProps } from '../../infra/index.ts';
-import { typeDigest } from '../../shared/lambda/wake.ts';
+import { typeDigest } from '../../shared/lambda/runtime/wake.ts';
 import { createMigratedDatabase, type MigratedDatabase } from '../support/migrated.ts';
 import { invokeBare } from './bare-process.ts';
 import { part, queue, relayboxIn, synthProblems } from './checked-app.ts';

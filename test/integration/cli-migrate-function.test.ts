@@ -1,8 +1,8 @@
 import { afterAll, expect, it } from 'vitest';
-import { readSettings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { maintainFor } from '../../shared/lambda/maintain.ts';
-import { migrateFor } from '../../shared/lambda/migrate.ts';
+import { maintainFor } from '../../shared/lambda/functions/maintain.ts';
+import { migrateFor } from '../../shared/lambda/functions/migrate.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { cli, fakeLambda } from '../support/cli.ts';
 import { engine } from '../support/engine/engine.ts';
 import { adminEngine } from '../support/engine/lambda.ts';

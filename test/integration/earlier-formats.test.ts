@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { maintainFor } from '../../shared/lambda/maintain.ts';
+import { maintainFor } from '../../shared/lambda/functions/maintain.ts';
 import { readRecord } from '../../shared/message/envelope/read.ts';
 import { adminEngine } from '../support/engine/lambda.ts';
 import { receivingFunctions, recordOf } from '../support/engine/receiving.ts';

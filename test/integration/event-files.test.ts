@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { inboxHandlerFor } from '../../shared/lambda/inbox-handler.ts';
-import { maintainFor } from '../../shared/lambda/maintain.ts';
-import { migrateFor } from '../../shared/lambda/migrate.ts';
-import { relayFor } from '../../shared/lambda/relay.ts';
+import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
+import { maintainFor } from '../../shared/lambda/functions/maintain.ts';
+import { migrateFor } from '../../shared/lambda/functions/migrate.ts';
+import { relayFor } from '../../shared/lambda/functions/relay.ts';
 import { adminEngine, lambdaEngine } from '../support/engine/lambda.ts';
 import { receivingFunctions, recordOf } from '../support/engine/receiving.ts';
 

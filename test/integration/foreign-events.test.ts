@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from 'vitest';
 import { Deadline } from '../../shared/core/deadline.ts';
-import { consumeRecords } from '../../shared/inbox/consume.ts';
-import { ingest as store } from '../../shared/inbox/ingest.ts';
-import { sqsConsumerFor } from '../../shared/lambda/sqs-consumer.ts';
+import { consumeRecords } from '../../shared/inbox/sqs/consume.ts';
+import { ingest as store } from '../../shared/inbox/sqs/ingest.ts';
+import { sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
 import type { Mapping } from '../../shared/message/envelope/mapping.ts';
 import type { SqsRecord } from '../../shared/message/envelope/record.ts';
 import { handlingOn } from '../support/engine/handling.ts';

@@ -1,11 +1,11 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Rejected } from '../../shared/core/errors.ts';
-import { readSettings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { inboxHandlerFor } from '../../shared/lambda/inbox-handler.ts';
-import { ingestFor } from '../../shared/lambda/ingest.ts';
-import { relayFor } from '../../shared/lambda/relay.ts';
-import { sqsConsumerFor } from '../../shared/lambda/sqs-consumer.ts';
+import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
+import { ingestFor } from '../../shared/lambda/functions/ingest.ts';
+import { relayFor } from '../../shared/lambda/functions/relay.ts';
+import { sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import type { OutgoingMessage } from '../../shared/message/message.ts';
 import type { Publisher } from '../../shared/publish/publisher.ts';
 import { engine } from '../support/engine/engine.ts';

@@ -1,9 +1,9 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Rejected } from '../../shared/core/errors.ts';
-import { readSettings, type Settings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { inboxHandlerFor } from '../../shared/lambda/inbox-handler.ts';
-import { sqsConsumerFor } from '../../shared/lambda/sqs-consumer.ts';
+import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
+import { sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings, type Settings } from '../../shared/lambda/settings/environment.ts';
 import { engine } from '../support/engine/engine.ts';
 import { lambdaEngine } from '../support/engine/lambda.ts';
 import { inboxRow } from '../support/inbox-rows.ts';

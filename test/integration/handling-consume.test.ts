@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
 import { Deadline } from '../../shared/core/deadline.ts';
 import { Rejected, RetryAfter } from '../../shared/core/errors.ts';
-import { type ConsumeOptions, consumeRecords } from '../../shared/inbox/consume.ts';
+import { type ConsumeOptions, consumeRecords } from '../../shared/inbox/sqs/consume.ts';
 import type { SqsRecord } from '../../shared/message/envelope/record.ts';
 import { hang, stopClock } from '../support/clock.ts';
 import { engine } from '../support/engine/engine.ts';

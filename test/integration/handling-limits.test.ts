@@ -1,12 +1,12 @@
 import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { silent } from '../../shared/core/telemetry.ts';
 import { ConfigurationError, Rejected, Throttled } from '../../shared/index.ts';
-import { readSettings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { HARNESS } from '../../shared/lambda/harness.ts';
-import { inboxBatchHandlerFor } from '../../shared/lambda/inbox-batch-handler.ts';
-import { inboxHandlerFor } from '../../shared/lambda/inbox-handler.ts';
-import { sqsConsumerFor } from '../../shared/lambda/sqs-consumer.ts';
+import { inboxBatchHandlerFor } from '../../shared/lambda/functions/inbox-batch-handler.ts';
+import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
+import { sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { HARNESS } from '../../shared/lambda/runtime/harness.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { replaceWaker } from '../../shared/publish/wake.ts';
 import { wakeBody } from '../../shared/publish/waker.ts';
 import { sqsEvent } from '../../shared/testing/index.ts';

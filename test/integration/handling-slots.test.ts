@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Deadline } from '../../shared/core/deadline.ts';
 import { Unavailable } from '../../shared/core/errors.ts';
-import { handleDue } from '../../shared/inbox/handling.ts';
+import { handleDue } from '../../shared/inbox/worker/handle-due.ts';
 import { engine } from '../support/engine/engine.ts';
 import { handlingOn } from '../support/engine/handling.ts';
 import { claimRequest, inboxRow } from '../support/inbox-rows.ts';

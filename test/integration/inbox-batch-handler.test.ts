@@ -8,10 +8,10 @@ import {
   Throttled,
   Unavailable,
 } from '../../shared/core/errors.ts';
-import { handleDue } from '../../shared/inbox/handling.ts';
-import { readSettings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { inboxBatchHandlerFor } from '../../shared/lambda/inbox-batch-handler.ts';
+import { handleDue } from '../../shared/inbox/worker/handle-due.ts';
+import { inboxBatchHandlerFor } from '../../shared/lambda/functions/inbox-batch-handler.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { defineMessages } from '../../shared/message/catalogue.ts';
 import { hang, stopClock } from '../support/clock.ts';
 import { engine } from '../support/engine/engine.ts';

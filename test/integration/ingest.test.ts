@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, describe, expect, test } from 'vitest';
-import { type IngestOptions, ingest } from '../../shared/inbox/ingest.ts';
-import { reread } from '../../shared/inbox/reread.ts';
+import { type IngestOptions, ingest } from '../../shared/inbox/sqs/ingest.ts';
+import { reread } from '../../shared/inbox/sqs/reread.ts';
 import { toEventBridge } from '../../shared/message/envelope/eventbridge.ts';
 import { UNREADABLE_TYPE } from '../../shared/message/envelope/names.ts';
 import type { SqsRecord } from '../../shared/message/envelope/read.ts';

@@ -1,11 +1,11 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { type LocalQueue, type LocalSqs, startSqs } from '../../local/sqs.ts';
+import { type LocalQueue, type LocalSqs, startSqs } from '../../local/stand-ins/sqs.ts';
 import { DatabaseUnavailable, SchemaError } from '../../shared/core/errors.ts';
-import { readSettings, type Settings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { maintainFor } from '../../shared/lambda/maintain.ts';
-import { migrateFor } from '../../shared/lambda/migrate.ts';
-import { relayFor } from '../../shared/lambda/relay.ts';
+import { maintainFor } from '../../shared/lambda/functions/maintain.ts';
+import { migrateFor } from '../../shared/lambda/functions/migrate.ts';
+import { relayFor } from '../../shared/lambda/functions/relay.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings, type Settings } from '../../shared/lambda/settings/environment.ts';
 import type { OutgoingMessage } from '../../shared/message/message.ts';
 import type { Publisher, SendOutcome } from '../../shared/publish/publisher.ts';
 import { engine } from '../support/engine/engine.ts';

@@ -1,9 +1,9 @@
 import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { z } from 'zod';
 import { Rejected } from '../../shared/core/errors.ts';
-import { readSettings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { inboxHandlerFor } from '../../shared/lambda/inbox-handler.ts';
+import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { engine } from '../support/engine/engine.ts';
 import { lambdaEngine } from '../support/engine/lambda.ts';
 import { operatingOn } from '../support/engine/operations.ts';

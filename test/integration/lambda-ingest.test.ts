@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type LocalQueue, type LocalSqs, localAws, startSqs } from '../../local/sqs.ts';
-import { readSettings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { ingestFor } from '../../shared/lambda/ingest.ts';
+import { type LocalQueue, type LocalSqs, localAws, startSqs } from '../../local/stand-ins/sqs.ts';
+import { ingestFor } from '../../shared/lambda/functions/ingest.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import type { Mapping } from '../../shared/message/envelope/mapping.ts';
 import type { SqsRecord } from '../../shared/message/envelope/read.ts';
 import { engine } from '../support/engine/engine.ts';

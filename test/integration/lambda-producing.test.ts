@@ -1,11 +1,11 @@
 import middy from '@middy/core';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { readSettings, type Settings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { inboxHandlerFor } from '../../shared/lambda/inbox-handler.ts';
-import { sqsConsumerFor } from '../../shared/lambda/sqs-consumer.ts';
+import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
+import { sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
+import { transactionalFor } from '../../shared/lambda/functions/transactional.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings, type Settings } from '../../shared/lambda/settings/environment.ts';
 import type { BoundOutbox } from '../../shared/lambda/transaction/bound-outbox.ts';
-import { transactionalFor } from '../../shared/lambda/transactional.ts';
 import type { NewMessage } from '../../shared/message/message.ts';
 import { engine } from '../support/engine/engine.ts';
 import { lambdaEngine } from '../support/engine/lambda.ts';

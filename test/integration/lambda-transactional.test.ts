@@ -3,13 +3,13 @@ import middy from '@middy/core';
 import type { Context } from 'aws-lambda';
 import { afterAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { TransactionError } from '../../shared/core/errors.ts';
-import { readSettings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
 import {
   type TransactionalContext,
   type TransactionalOptions,
   transactionalFor,
-} from '../../shared/lambda/transactional.ts';
+} from '../../shared/lambda/functions/transactional.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { hang } from '../support/clock.ts';
 import { engine } from '../support/engine/engine.ts';
 import { lambdaEngine } from '../support/engine/lambda.ts';

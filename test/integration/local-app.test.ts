@@ -20,7 +20,7 @@ import {
 } from 'aws-cdk-lib';
 import { buildSync } from 'esbuild';
 import { expect, it } from 'vitest';
-import { localClient } from '../../local/sqs.ts';
+import { localClient } from '../../local/stand-ins/sqs.ts';
 import { local } from '../support/local.ts';
 
 const folder = () => mkdtempSync(join(tmpdir(), 'local-app-'));

@@ -8,9 +8,9 @@ import {
 } from '@aws-sdk/client-eventbridge';
 import { SendMessageCommand, SQSClient } from '@aws-sdk/client-sqs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type LocalEventBridge, startEventBridge } from '../../local/eventbridge.ts';
-import { type FaultGate, openGate } from '../../local/faults.ts';
-import { type LocalQueue, type LocalSqs, startSqs } from '../../local/sqs.ts';
+import { type LocalEventBridge, startEventBridge } from '../../local/stand-ins/eventbridge.ts';
+import { type FaultGate, openGate } from '../../local/stand-ins/faults.ts';
+import { type LocalQueue, type LocalSqs, startSqs } from '../../local/stand-ins/sqs.ts';
 
 const sdk = {
   region: 'us-east-1',

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { FunctionHost } from '../../local/host.ts';
+import { FunctionHost } from '../../local/processes/host.ts';
 
 const entry = fileURLToPath(new URL('./fixtures/sandbox-function.ts', import.meta.url));
 

@@ -1,8 +1,8 @@
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
 import { workers } from '../../shared/engines/common/grants.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { migrateFor } from '../../shared/lambda/migrate.ts';
-import { sqsConsumerFor } from '../../shared/lambda/sqs-consumer.ts';
+import { migrateFor } from '../../shared/lambda/functions/migrate.ts';
+import { sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
 import { sqsEvent } from '../../shared/testing/events.ts';
 import { urlAs } from '../support/database.ts';
 import { engine } from '../support/engine/engine.ts';

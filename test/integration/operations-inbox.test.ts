@@ -1,5 +1,5 @@
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
-import { reread } from '../../shared/inbox/reread.ts';
+import { reread } from '../../shared/inbox/sqs/reread.ts';
 import type { ClaimedInboxMessage, NewInboxRow } from '../../shared/inbox/store/store.ts';
 import { UNREADABLE_TYPE } from '../../shared/message/envelope/names.ts';
 import type { Responses } from '../../shared/operations/operate.ts';

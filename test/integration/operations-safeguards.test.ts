@@ -1,12 +1,12 @@
 import { afterAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Deadline } from '../../shared/core/deadline.ts';
 import { silent } from '../../shared/core/telemetry.ts';
-import { readSettings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { sqsConsumerFor } from '../../shared/lambda/sqs-consumer.ts';
+import { sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { maintain } from '../../shared/operations/maintain.ts';
 import { operate } from '../../shared/operations/operate.ts';
-import type { MaintenanceStore } from '../../shared/operations/operations.ts';
+import type { MaintenanceStore } from '../../shared/operations/port.ts';
 import { sqsEvent } from '../../shared/testing/events.ts';
 import { cli } from '../support/cli.ts';
 import { engine } from '../support/engine/engine.ts';

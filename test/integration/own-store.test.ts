@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { build } from 'esbuild';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
-import { startSqs } from '../../local/sqs.ts';
+import { startSqs } from '../../local/stand-ins/sqs.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { methodsOf } from '../../shared/core/methods.ts';
 import { startHandlers, startIngest, startRelay } from '../../shared/host/own.ts';
@@ -190,7 +190,7 @@ test.each(['./lambda', './host'] as const)('the entry %s imports no driver', asy
     write: false,
   });
   const imported = Object.values(metafile.inputs).flatMap(({ imports }) => imports.map(({ path }) => path));
-  expect(imported).toContain('shared/lambda/relay.ts');
+  expect(imported).toContain('shared/lambda/functions/relay.ts');
   expect(imported.filter((path) => /^(pg|mssql|tedious)\b|engines\/(postgres|sqlserver)/.test(path))).toEqual(
     [],
   );

@@ -1,8 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import type { EventBridgeClient } from '@aws-sdk/client-eventbridge';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type AcceptedEvent, type LocalEventBridge, startEventBridge } from '../../local/eventbridge.ts';
-import { type LocalQueue, type LocalSqs, localAws, startSqs } from '../../local/sqs.ts';
+import {
+  type AcceptedEvent,
+  type LocalEventBridge,
+  startEventBridge,
+} from '../../local/stand-ins/eventbridge.ts';
+import { type LocalQueue, type LocalSqs, localAws, startSqs } from '../../local/stand-ins/sqs.ts';
 import { eventBridgeBytes } from '../../shared/message/envelope/eventbridge.ts';
 import { readRecord } from '../../shared/message/envelope/read.ts';
 import type { OutgoingMessage } from '../../shared/message/message.ts';

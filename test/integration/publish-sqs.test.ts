@@ -6,8 +6,8 @@ import {
   SQSClient,
 } from '@aws-sdk/client-sqs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type FaultGate, openGate } from '../../local/faults.ts';
-import { type LocalSqs, localAws, startSqs } from '../../local/sqs.ts';
+import { type FaultGate, openGate } from '../../local/stand-ins/faults.ts';
+import { type LocalSqs, localAws, startSqs } from '../../local/stand-ins/sqs.ts';
 import { readRecord, type SqsRecord } from '../../shared/message/envelope/read.ts';
 import type { SqsEnvelope } from '../../shared/message/envelope/sqs.ts';
 import type { OutgoingMessage } from '../../shared/message/message.ts';

@@ -1,9 +1,9 @@
 import middy from '@middy/core';
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { inboxHandlerFor } from '../../shared/lambda/inbox-handler.ts';
-import { sqsConsumerFor } from '../../shared/lambda/sqs-consumer.ts';
-import { transactionalFor } from '../../shared/lambda/transactional.ts';
+import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
+import { sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
+import { transactionalFor } from '../../shared/lambda/functions/transactional.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
 import { lambdaContext, sqsEvent } from '../../shared/testing/events.ts';
 import { engine } from '../support/engine/engine.ts';
 import { lambdaEngine } from '../support/engine/lambda.ts';

@@ -8,11 +8,11 @@ import {
   SimpleSpanProcessor,
 } from '@opentelemetry/sdk-trace-base';
 import { afterAll, afterEach, describe, expect, onTestFinished, test } from 'vitest';
-import { startEventBridge } from '../../local/eventbridge.ts';
-import { startSqs } from '../../local/sqs.ts';
-import { inboxHandlerFor } from '../../shared/lambda/inbox-handler.ts';
-import { relayFor } from '../../shared/lambda/relay.ts';
-import { sqsConsumerFor } from '../../shared/lambda/sqs-consumer.ts';
+import { startEventBridge } from '../../local/stand-ins/eventbridge.ts';
+import { startSqs } from '../../local/stand-ins/sqs.ts';
+import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
+import { relayFor } from '../../shared/lambda/functions/relay.ts';
+import { sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
 import type { HandlerOf } from '../../shared/lambda/transaction/bound-handler.ts';
 import type { SqsRecord } from '../../shared/message/envelope/record.ts';
 import { lambdaEngine } from '../support/engine/lambda.ts';

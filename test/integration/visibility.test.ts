@@ -1,9 +1,9 @@
 import { ReceiveMessageCommand, SendMessageCommand, SQSClient } from '@aws-sdk/client-sqs';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { type LocalSqs, startSqs } from '../../local/sqs.ts';
+import { type LocalSqs, startSqs } from '../../local/stand-ins/sqs.ts';
 import { silent } from '../../shared/core/telemetry.ts';
 import { toRecord } from '../../shared/host/records.ts';
-import { delayRecords } from '../../shared/lambda/visibility.ts';
+import { delayRecords } from '../../shared/lambda/functions/visibility.ts';
 
 let sqs: LocalSqs;
 let client: SQSClient;

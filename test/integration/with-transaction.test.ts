@@ -1,8 +1,8 @@
 import { afterAll, beforeEach, expect, it, vi } from 'vitest';
 import { ConfigurationError, TransactionError } from '../../shared/core/errors.ts';
-import { readSettings } from '../../shared/lambda/config.ts';
-import { closeConnections } from '../../shared/lambda/connections.ts';
-import { withTransactionFor } from '../../shared/lambda/with-transaction.ts';
+import { withTransactionFor } from '../../shared/lambda/functions/with-transaction.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { engine } from '../support/engine/engine.ts';
 import { lambdaEngine } from '../support/engine/lambda.ts';
 

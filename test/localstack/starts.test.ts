@@ -17,7 +17,7 @@ import {
   aws_events_targets as targets,
 } from 'aws-cdk-lib';
 import { expect, inject, it } from 'vitest';
-import { localArn, localClient } from '../../local/sqs.ts';
+import { localArn, localClient } from '../../local/stand-ins/sqs.ts';
 import { local } from '../support/local.ts';
 
 const endpoint = inject('localstack');

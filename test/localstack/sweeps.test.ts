@@ -2,7 +2,7 @@ import { EventBridgeClient, PutRuleCommand, PutTargetsCommand } from '@aws-sdk/c
 import { CreateQueueCommand, ReceiveMessageCommand, SQSClient } from '@aws-sdk/client-sqs';
 import { Template } from 'aws-cdk-lib/assertions';
 import { expect, inject, it } from 'vitest';
-import { localClient, queueAt } from '../../local/sqs.ts';
+import { localClient, queueAt } from '../../local/stand-ins/sqs.ts';
 import { existingDatabase, theApp } from '../infra/the-app.ts';
 
 const endpoint = inject('localstack');

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { localAws, startSqs } from '../../local/sqs.ts';
+import { localAws, startSqs } from '../../local/stand-ins/sqs.ts';
 import { createDatabase } from '../support/database.ts';
 import { receiveRecords, useLocalCredentials } from '../support/topics.ts';
 import { lambdaNode, run } from './outside.ts';

@@ -95,7 +95,7 @@ it('relaybox local shows a bug by its stack, reloads the fix, and runs a repaire
   const bundled = globSync('cdk.out/asset.*/index.mjs.map', { cwd: shop }).flatMap(
     (map) => JSON.parse(readFileSync(join(shop, map), 'utf8')).sources,
   );
-  expect(bundled).toContain('../../node_modules/relaybox/shared/lambda/inbox-handler.ts');
+  expect(bundled).toContain('../../node_modules/relaybox/shared/lambda/functions/inbox-handler.ts');
   expect(
     bundled.filter((path) => /relaybox\/(local|cli|infra|shared\/(testing|store-suite|host))\//.test(path)),
   ).toEqual([]);

@@ -1,7 +1,7 @@
 import { Rejected, RetryAfter, Throttled, Unavailable } from '../../shared/core/errors.ts';
-import type { Settings as FunctionSettings } from '../../shared/lambda/config.ts';
-import { inboxBatchHandlerFor } from '../../shared/lambda/inbox-batch-handler.ts';
-import { type InboxHandlerFunction, inboxHandlerFor } from '../../shared/lambda/inbox-handler.ts';
+import { inboxBatchHandlerFor } from '../../shared/lambda/functions/inbox-batch-handler.ts';
+import { type InboxHandlerFunction, inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
+import type { Settings as FunctionSettings } from '../../shared/lambda/settings/environment.ts';
 import type { HandlerOf } from '../../shared/lambda/transaction/bound-handler.ts';
 import type { Process } from './clock.ts';
 import { type SimulatedTx, simulatedEngine } from './database.ts';

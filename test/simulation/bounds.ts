@@ -3,8 +3,8 @@
  * mechanism. None comes from a measurement: if a run exceeds a bound, fix the code or name the missing mechanism.
  */
 import { defaults } from '../../shared/core/defaults.ts';
-import { RESERVE_MS } from '../../shared/inbox/limits/allowance.ts';
-import { STEP_ASIDE_SECONDS } from '../../shared/inbox/limits/throttle.ts';
+import { RESERVE_MS } from '../../shared/inbox/worker/limits/allowance.ts';
+import { STEP_ASIDE_SECONDS } from '../../shared/inbox/worker/limits/throttle.ts';
 import { relayDefaults } from '../../shared/outbox/relay-options.ts';
 import { HOLD_SECONDS, handlerMs } from './application.ts';
 import { handlerOf, RESTART_MS } from './deployment.ts';

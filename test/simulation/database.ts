@@ -2,7 +2,7 @@ import { DatabaseUnavailable } from '../../shared/core/errors.ts';
 import { methodsOf } from '../../shared/core/methods.ts';
 import { within } from '../../shared/core/time-limit.ts';
 import type { FullInboxStore } from '../../shared/inbox/store/store.ts';
-import type { Engine, EngineConnections } from '../../shared/lambda/engine.ts';
+import type { Engine, EngineConnections } from '../../shared/lambda/runtime/engine.ts';
 import { MemoryInboxStore } from '../../shared/store-suite/memory/inbox-store.ts';
 import { MemoryOutboxStore } from '../../shared/store-suite/memory/outbox-store.ts';
 import type { MemoryTransaction } from '../../shared/store-suite/memory/transaction.ts';

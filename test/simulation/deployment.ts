@@ -1,11 +1,11 @@
 import { silent, type Telemetry } from '../../shared/core/telemetry.ts';
 import type { Host } from '../../shared/host/host.ts';
 import { startHandlers } from '../../shared/host/start.ts';
-import { type Settings as FunctionSettings, readSettings } from '../../shared/lambda/config.ts';
-import { HARNESS } from '../../shared/lambda/harness.ts';
-import type { InboxHandlerFunction } from '../../shared/lambda/inbox-handler.ts';
-import { ingestFor } from '../../shared/lambda/ingest.ts';
-import { relayFor } from '../../shared/lambda/relay.ts';
+import type { InboxHandlerFunction } from '../../shared/lambda/functions/inbox-handler.ts';
+import { ingestFor } from '../../shared/lambda/functions/ingest.ts';
+import { relayFor } from '../../shared/lambda/functions/relay.ts';
+import { HARNESS } from '../../shared/lambda/runtime/harness.ts';
+import { type Settings as FunctionSettings, readSettings } from '../../shared/lambda/settings/environment.ts';
 import { replaceWaker } from '../../shared/publish/wake.ts';
 import { createWaker, type Waker } from '../../shared/publish/waker.ts';
 import { handlerFunction } from './application.ts';

@@ -1,5 +1,5 @@
-import type { SqsBatchResponse } from '../../shared/inbox/batch.ts';
-import type { InvocationContext } from '../../shared/lambda/invocation.ts';
+import type { SqsBatchResponse } from '../../shared/inbox/sqs/records.ts';
+import type { InvocationContext } from '../../shared/lambda/runtime/invocation.ts';
 import type { SqsRecord } from '../../shared/message/envelope/record.ts';
 import { type Process, runIn } from './clock.ts';
 import type { World } from './world.ts';

@@ -1,4 +1,4 @@
-import { addToInbox } from '../../shared/inbox/add.ts';
+import { addToInbox } from '../../shared/inbox/add/add.ts';
 import type { NewMessage } from '../../shared/message/message.ts';
 import { createOutbox } from '../../shared/outbox/producer.ts';
 import { MemoryInboxStore } from '../../shared/store-suite/memory/inbox-store.ts';

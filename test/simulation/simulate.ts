@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { closeConnections } from '../../shared/lambda/connections.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
 import { looksLikeOutage } from './bounds.ts';
 import { Clock } from './clock.ts';
 import { Deployment } from './deployment.ts';

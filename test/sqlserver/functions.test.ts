@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import middy from '@middy/core';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { readSettings, type Settings } from '../../shared/lambda/config.ts';
+import { readSettings, type Settings } from '../../shared/lambda/settings/environment.ts';
 import {
   closeConnections,
   createIngest,

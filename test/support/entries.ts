@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto';
 import middy from '@middy/core';
-import { readSettings } from '../../shared/lambda/config.ts';
 import {
   createIngest,
   type HandlerContext,
@@ -8,6 +7,7 @@ import {
   sqsConsumer,
   transactional,
 } from '../../shared/lambda/postgres/index.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { lambdaContext, sqsEvent } from '../../shared/testing/events.ts';
 
 type Work = (tools: Pick<HandlerContext, 'tx' | 'outbox'>) => Promise<unknown>;

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { CreateTopicCommand, SNSClient, SubscribeCommand } from '@aws-sdk/client-sns';
 import { ReceiveMessageCommand, SQSClient } from '@aws-sdk/client-sqs';
-import { type LocalQueue, type LocalSqs, localAws } from '../../local/sqs.ts';
+import { type LocalQueue, type LocalSqs, localAws } from '../../local/stand-ins/sqs.ts';
 import { toRecord } from '../../shared/host/records.ts';
 
 /** Makes the SDK sign requests with made-up credentials, for the local brokers. */

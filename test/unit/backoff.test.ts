@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { backoffSeconds } from '../../shared/core/backoff.ts';
-import { withDefaults } from '../../shared/inbox/handling-options.ts';
+import { withDefaults } from '../../shared/inbox/worker/options.ts';
 
 test('a first wait of zero stays zero after any number of failures', () => {
   expect(backoffSeconds(2_000, { firstSeconds: 0, factor: 2, maxSeconds: 300 })).toBe(0);

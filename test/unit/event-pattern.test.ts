@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { targetOf, timingOf } from '../../local/assembly/targets.ts';
-import { matches } from '../../local/event-pattern.ts';
+import { matches } from '../../local/stand-ins/event-pattern.ts';
 import { awsCron } from '../../local/triggers/schedule.ts';
 
 test.each<[unknown, unknown, unknown]>([

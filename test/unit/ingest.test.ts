@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { ingest } from '../../shared/inbox/ingest.ts';
+import { ingest } from '../../shared/inbox/sqs/ingest.ts';
 import type { IngestResult, NewInboxRow } from '../../shared/inbox/store/store.ts';
 import { UNREADABLE_TYPE } from '../../shared/message/envelope/names.ts';
 import type { SqsRecord } from '../../shared/message/envelope/read.ts';

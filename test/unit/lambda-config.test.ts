@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { ConfigurationError } from '../../shared/core/errors.ts';
 import type { ConnectOptions } from '../../shared/engines/common/connection-settings.ts';
-import { readSettings } from '../../shared/lambda/config.ts';
-import { closeConnections, sharedConnections } from '../../shared/lambda/connections.ts';
 import { postgres } from '../../shared/lambda/postgres/engine.ts';
+import { closeConnections, sharedConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { errorWith } from '../support/errors.ts';
 
 import { watchWarnings } from '../support/warnings.ts';

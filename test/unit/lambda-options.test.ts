@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { ConfigurationError } from '../../shared/core/errors.ts';
-import { readDefinition } from '../../shared/lambda/inbox-handler-options.ts';
+import { readDefinition } from '../../shared/lambda/functions/inbox-handler-options.ts';
 import {
   createIngest,
   createRelay,

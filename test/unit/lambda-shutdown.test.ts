@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { describe, expect, it } from 'vitest';
 
-const module = new URL('../../shared/lambda/shutdown.ts', import.meta.url).href;
+const module = new URL('../../shared/lambda/runtime/shutdown.ts', import.meta.url).href;
 
 /** Runs a script, and sends SIGTERM when it prints `now`. Returns its output and how it ended. */
 async function terminated(script: string): Promise<{ lines: string[]; signal: string | null }> {

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { countZeros, lambdaTelemetry } from '../../shared/lambda/telemetry.ts';
+import { countZeros, lambdaTelemetry } from '../../shared/lambda/runtime/telemetry.ts';
 
 interface Blob {
   readonly lane?: string;

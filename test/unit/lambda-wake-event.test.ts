@@ -1,9 +1,14 @@
 import { describe, expect, it, vi } from 'vitest';
-import { readSettings } from '../../shared/lambda/config.ts';
-import type { Engine } from '../../shared/lambda/engine.ts';
-import { inboxHandlerFor } from '../../shared/lambda/inbox-handler.ts';
-import { relayFor } from '../../shared/lambda/relay.ts';
-import { acknowledge, readTrigger, type WorkReport, wakeNext } from '../../shared/lambda/wake-event.ts';
+import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
+import { relayFor } from '../../shared/lambda/functions/relay.ts';
+import type { Engine } from '../../shared/lambda/runtime/engine.ts';
+import {
+  acknowledge,
+  readTrigger,
+  type WorkReport,
+  wakeNext,
+} from '../../shared/lambda/runtime/wake-event.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { replaceWaker } from '../../shared/publish/wake.ts';
 import { createWaker, type SendWake } from '../../shared/publish/waker.ts';
 import { errorWith } from '../support/errors.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { z } from 'zod';
-import { readPayload } from '../../shared/inbox/payload.ts';
+import { readPayload } from '../../shared/inbox/attempt/payload.ts';
 import { parseJson, Rejected } from '../../shared/index.ts';
 import { type Mapping, mapRecord } from '../../shared/message/envelope/mapping.ts';
 import { watchWarnings } from '../support/warnings.ts';

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { ingest } from '../../shared/inbox/ingest.ts';
+import { ingest } from '../../shared/inbox/sqs/ingest.ts';
 import type { NewInboxRow } from '../../shared/inbox/store/store.ts';
 
 test('input past each limit is refused in a 256 MB heap, and costs only itself', async () => {

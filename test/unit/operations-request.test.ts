@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { operate } from '../../shared/operations/operate.ts';
-import type { Operations } from '../../shared/operations/operations.ts';
+import type { Operations } from '../../shared/operations/port.ts';
 import { parseRequest, RequestRefused } from '../../shared/operations/requests.ts';
 import { titled } from '../support/titled.ts';
 

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { withLayoutOf } from '../../cli/console/page/edit.ts';
 import { certificateOption, fileOption, time } from '../../cli/options.ts';
-import { readSettings } from '../../shared/lambda/config.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { producerFromEnvironment } from '../../shared/outbox/producer-environment.ts';
 import { scratchFolder } from '../support/scratch.ts';
 import { watchWarnings } from '../support/warnings.ts';

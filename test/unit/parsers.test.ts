@@ -3,7 +3,7 @@ import { InvalidArgumentError } from 'commander';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { duration } from '../../cli/options.ts';
-import { matches } from '../../local/event-pattern.ts';
+import { matches } from '../../local/stand-ins/event-pattern.ts';
 import { ConfigurationError } from '../../shared/core/errors.ts';
 import { resolveSettings } from '../../shared/engines/postgres/driver/connection-settings.ts';
 import * as postgres from '../../shared/engines/postgres/driver/tx/control.ts';

@@ -1,6 +1,6 @@
 import { SQSClient } from '@aws-sdk/client-sqs';
 import { describe, expect, it } from 'vitest';
-import { queueUrl } from '../../shared/lambda/visibility.ts';
+import { queueUrl } from '../../shared/lambda/functions/visibility.ts';
 
 const urlOf = async (
   arn: string,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { StartLog } from '../../shared/inbox/limits/start-log.ts';
+import { StartLog } from '../../shared/inbox/worker/limits/start-log.ts';
 
 test.each([
   { max: 14, perSeconds: 1 },

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { engine } from '#engine';
 import type { FullInboxStore } from '../../../shared/inbox/store/store.ts';
-import { ingestFor } from '../../../shared/lambda/ingest.ts';
-import { relayFor } from '../../../shared/lambda/relay.ts';
+import { ingestFor } from '../../../shared/lambda/functions/ingest.ts';
+import { relayFor } from '../../../shared/lambda/functions/relay.ts';
 import type { FullOutboxStore, Settlement, SettleResult } from '../../../shared/outbox/store/store.ts';
 import { replacing } from './replace.ts';
 

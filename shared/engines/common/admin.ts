@@ -1,6 +1,6 @@
 import { SchemaError } from '../../core/errors.ts';
 import type { TableNames, TableOptions } from '../../core/tables.ts';
-import type { MaintenanceStore, Operations } from '../../operations/operations.ts';
+import type { MaintenanceStore, Operations } from '../../operations/port.ts';
 import type { ConnectionHost, ConnectionSettings, ConnectOptions } from './connection-settings.ts';
 import type { NewLogin, Worker } from './grants.ts';
 import type { MigrateOptions, MigrationReport } from './migration/run.ts';

@@ -3,7 +3,7 @@
 export type { SqlExecutor } from '../../core/executor.ts';
 export type { MigrateOptions, MigrationReport, SchemaReport } from '../../deprecated/migration.ts';
 export * from '../../deprecated/postgres.ts';
-export type { Inbox, InboxOptions } from '../../inbox/add.ts';
+export type { Inbox, InboxOptions } from '../../inbox/add/add.ts';
 export type { AddResults, FullOutbox, Outbox } from '../../outbox/producer.ts';
 export type { ConnectionSettings } from '../common/connection-settings.ts';
 export {

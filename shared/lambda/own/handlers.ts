@@ -1,11 +1,11 @@
 /** The types of handlers on your own store. No port writes to the outbox in a store's transaction, so they get no `outbox`. */
-import type { HandlerTools } from '../../inbox/context.ts';
-import type { Ending } from '../../inbox/handling-options.ts';
-import type { ThrowsFailures } from '../../inbox/returned.ts';
+import type { HandlerTools } from '../../inbox/attempt/call.ts';
+import type { ThrowsFailures } from '../../inbox/attempt/returned.ts';
+import type { Ending } from '../../inbox/worker/options.ts';
 import type { Catalogue, MessageOf } from '../../message/catalogue.ts';
 import type { Message } from '../../message/message.ts';
-import type { InboxHandlerFunction } from '../inbox-handler.ts';
-import type { InboxFunctionOptions, PayloadOptions, TypePolicy } from '../inbox-handler-options.ts';
+import type { InboxHandlerFunction } from '../functions/inbox-handler.ts';
+import type { InboxFunctionOptions, PayloadOptions, TypePolicy } from '../functions/inbox-handler-options.ts';
 import type { BoundInbox } from '../transaction/bound-boxes.ts';
 import type { WithInboxStore } from './stores.ts';
 

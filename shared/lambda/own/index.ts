@@ -1,10 +1,14 @@
 /** `relaybox/lambda`: Relaybox inside Lambda functions, on your own stores. It imports no database driver. */
 import type { Catalogue } from '../../message/catalogue.ts';
-import { handlerFunction, type InboxHandlerFunction } from '../inbox-handler.ts';
-import { readDefinition } from '../inbox-handler-options.ts';
-import { type IngestFunction, type IngestFunctionOptions, ingestFor } from '../ingest.ts';
-import { type RelayFunction, type RelayFunctionOptions, relayFor } from '../relay.ts';
-import { type SqsConsumerFunction, type SqsConsumerOptions, sqsConsumerFor } from '../sqs-consumer.ts';
+import { handlerFunction, type InboxHandlerFunction } from '../functions/inbox-handler.ts';
+import { readDefinition } from '../functions/inbox-handler-options.ts';
+import { type IngestFunction, type IngestFunctionOptions, ingestFor } from '../functions/ingest.ts';
+import { type RelayFunction, type RelayFunctionOptions, relayFor } from '../functions/relay.ts';
+import {
+  type SqsConsumerFunction,
+  type SqsConsumerOptions,
+  sqsConsumerFor,
+} from '../functions/sqs-consumer.ts';
 import type { OwnHandler, OwnInboxHandler } from './handlers.ts';
 import {
   onInboxStore,

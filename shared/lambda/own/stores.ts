@@ -8,8 +8,8 @@ import { completeInboxStore } from '../../inbox/store/complete.ts';
 import type { InboxStore } from '../../inbox/store/store.ts';
 import { completeOutboxStore } from '../../outbox/store/complete.ts';
 import type { Destinations } from '../../publish/publisher.ts';
-import type { Connector, InboxConnections, RelayConnections } from '../engine.ts';
-import type { HandlerDefinition } from '../inbox-handler-options.ts';
+import type { HandlerDefinition } from '../functions/inbox-handler-options.ts';
+import type { Connector, InboxConnections, RelayConnections } from '../runtime/engine.ts';
 
 /** The option that names your outbox store. */
 export interface WithOutboxStore {

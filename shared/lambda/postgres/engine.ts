@@ -6,8 +6,8 @@ import { recordCycle } from '../../engines/postgres/operations/operations.ts';
 import { postgresOutboxStore } from '../../engines/postgres/outbox/store.ts';
 import { postgresProducer } from '../../engines/postgres/producer.ts';
 import { checkSchema, needs } from '../../engines/postgres/schema/check.ts';
-import { connectionSettings } from '../config-database.ts';
-import type { Connector, Engine, RelayConnections } from '../engine.ts';
+import type { Connector, Engine, RelayConnections } from '../runtime/engine.ts';
+import { connectionSettings } from '../settings/database.ts';
 
 /** The relay's part of PostgreSQL. */
 export const postgresRelay = {

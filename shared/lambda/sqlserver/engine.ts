@@ -6,8 +6,8 @@ import { recordCycle } from '../../engines/sqlserver/operations/operations.ts';
 import { sqlServerOutboxStore } from '../../engines/sqlserver/outbox/store.ts';
 import { sqlServerProducer } from '../../engines/sqlserver/producer.ts';
 import { checkSchema, needs } from '../../engines/sqlserver/schema/check.ts';
-import { connectionSettings } from '../config-database.ts';
-import type { Connector, Engine, RelayConnections } from '../engine.ts';
+import type { Connector, Engine, RelayConnections } from '../runtime/engine.ts';
+import { connectionSettings } from '../settings/database.ts';
 
 /** The relay's part of SQL Server. */
 export const sqlServerRelay = {

@@ -2,19 +2,19 @@
 
 import type { SqlServerTx } from '../../engines/sqlserver/driver/tx/client.ts';
 import type { Catalogue } from '../../message/catalogue.ts';
-import { inboxBatchHandlerFor } from '../inbox-batch-handler.ts';
-import { inboxHandlerFor } from '../inbox-handler.ts';
-import { ingestFor } from '../ingest.ts';
-import { relayFor } from '../relay.ts';
-import { sqsConsumerFor } from '../sqs-consumer.ts';
+import { inboxBatchHandlerFor } from '../functions/inbox-batch-handler.ts';
+import { inboxHandlerFor } from '../functions/inbox-handler.ts';
+import { ingestFor } from '../functions/ingest.ts';
+import { relayFor } from '../functions/relay.ts';
+import { sqsConsumerFor } from '../functions/sqs-consumer.ts';
+import { transactionalFor } from '../functions/transactional.ts';
+import { withTransactionFor } from '../functions/with-transaction.ts';
 import type {
   BasicContext,
   GivenHandler,
   HandlerContextOf,
   HandlerOf,
 } from '../transaction/bound-handler.ts';
-import { transactionalFor } from '../transactional.ts';
-import { withTransactionFor } from '../with-transaction.ts';
 import { sqlServer, sqlServerRelay } from './engine.ts';
 
 export type { SqlServerTx } from '../../engines/sqlserver/driver/tx/client.ts';

@@ -1,5 +1,5 @@
 import type { Telemetry } from '../../core/telemetry.ts';
-import { type AddOptions, addToInbox, type InsertInbox } from '../../inbox/add.ts';
+import { type AddOptions, addToInbox, type InsertInbox } from '../../inbox/add/add.ts';
 import type { FullInboxStore, NewInboxRow } from '../../inbox/store/store.ts';
 import type { Catalogue } from '../../message/catalogue.ts';
 import type { NewInboxMessage, NewInboxMessageOf } from '../../message/inbox-message.ts';

@@ -1,12 +1,12 @@
 import { ConfigurationError } from '../../core/errors.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
-import type { BoundTransaction, Callback, HandlerTools } from '../../inbox/context.ts';
-import type { ThrowsFailures } from '../../inbox/returned.ts';
+import type { BoundTransaction, Callback, HandlerTools } from '../../inbox/attempt/call.ts';
+import type { ThrowsFailures } from '../../inbox/attempt/returned.ts';
 import type { Catalogue, MessageOf } from '../../message/catalogue.ts';
 import type { Message } from '../../message/message.ts';
 import { TransactionScope } from '../../transaction/scope.ts';
 import type { Transaction } from '../../transaction/transaction.ts';
-import type { EngineConnections, InboxConnections, InboxEngine } from '../engine.ts';
+import type { EngineConnections, InboxConnections, InboxEngine } from '../runtime/engine.ts';
 import { type BoundBoxes, type BoundInbox, bindBoxes, bindInbox, type InboxBinding } from './bound-boxes.ts';
 import type { BoundOutbox, FullBoundOutbox } from './bound-outbox.ts';
 

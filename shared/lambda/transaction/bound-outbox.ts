@@ -1,7 +1,7 @@
 import { MessageRefused, SchemaError } from '../../core/errors.ts';
 import type { SqlExecutor } from '../../core/executor.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
-import { pointsToSchema } from '../../inbox/database-errors.ts';
+import { pointsToSchema } from '../../inbox/store/database-errors.ts';
 import type { Catalogue, NewMessageOf } from '../../message/catalogue.ts';
 import type { CancelResult, NewMessage } from '../../message/message.ts';
 import { type Add, createOutbox, type FullOutbox, type ProducerOptions } from '../../outbox/producer.ts';
@@ -9,7 +9,7 @@ import { producerFromEnvironment } from '../../outbox/producer-environment.ts';
 import type { Nesting } from '../../transaction/nesting.ts';
 import { BARE } from '../../transaction/savepoints.ts';
 import type { TransactionScope } from '../../transaction/scope.ts';
-import type { EngineConnections } from '../engine.ts';
+import type { EngineConnections } from '../runtime/engine.ts';
 
 /** The outbox of a transaction that Relaybox manages. */
 export interface BoundOutbox<Messages extends Catalogue = Catalogue> {

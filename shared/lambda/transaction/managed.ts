@@ -5,14 +5,14 @@ import { untilDeadline } from '../../core/time-limit.ts';
 import type { Catalogue } from '../../message/catalogue.ts';
 import { catalogue } from '../../message/schema.ts';
 import { TIMED_OUT, UnitOfWork } from '../../transaction/unit-of-work.ts';
-import { readSettings, type Settings } from '../config.ts';
-import { sharedConnections } from '../connections.ts';
-import type { Engine } from '../engine.ts';
-import { harnessOf } from '../harness.ts';
-import { deadlineOf, type InvocationContext } from '../invocation.ts';
-import { common } from '../options.ts';
-import { lambdaTelemetry } from '../telemetry.ts';
-import { inboxWakers, relayWaker } from '../wake.ts';
+import { sharedConnections } from '../runtime/connections.ts';
+import type { Engine } from '../runtime/engine.ts';
+import { harnessOf } from '../runtime/harness.ts';
+import { deadlineOf, type InvocationContext } from '../runtime/invocation.ts';
+import { lambdaTelemetry } from '../runtime/telemetry.ts';
+import { inboxWakers, relayWaker } from '../runtime/wake.ts';
+import { readSettings, type Settings } from '../settings/environment.ts';
+import { common } from '../settings/options.ts';
 import { type BoundBoxes, bindBoxes } from './bound-boxes.ts';
 
 /** What your code gets from `withTransaction` or `transactional`. */

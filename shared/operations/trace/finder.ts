@@ -1,7 +1,7 @@
 import { names } from '../../message/envelope/names.ts';
 import { isUuid } from '../../message/id.ts';
 import { listed } from '../list.ts';
-import type { Clues, Operations, Stretch } from '../operations.ts';
+import type { Clues, Operations, Stretch } from '../port.ts';
 import type { ArchiveAccess, Box, ListedMessage, SearchStop } from '../responses.ts';
 import type { Row } from '../rows.ts';
 import { jsonOf } from '../show.ts';

@@ -1,6 +1,6 @@
 import { rateText } from '../format.ts';
 import { isAtRate, missingWorker } from '../lane-state.ts';
-import type { Deployment, Operations } from '../operations.ts';
+import type { Deployment, Operations } from '../port.ts';
 import type { ListedMessage, Obstacle } from '../responses.ts';
 import { laneStatus } from '../status.ts';
 

@@ -1,5 +1,5 @@
 import { isUuid } from '../../message/id.ts';
-import type { Deployment, Operations } from '../operations.ts';
+import type { Deployment, Operations } from '../port.ts';
 import { type RequestOf, rowIdIn } from '../requests.ts';
 import type { TracedMessage, TraceResponse } from '../responses.ts';
 import { situation } from '../show.ts';

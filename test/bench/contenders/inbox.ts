@@ -1,11 +1,11 @@
 import { randomUUID } from 'node:crypto';
-import { readSettings } from '../../../shared/lambda/config.ts';
 import {
   closeConnections,
   createIngest,
   type InboxHandlerFunction,
   type SqsRecord,
 } from '../../../shared/lambda/postgres/index.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { type Bench, chunks, payload, perSecond, poolFor, tidy, upTo } from '../scenario.ts';
 import { assertAccepted } from '../stand-ins/event-source.ts';
 import { checkEffects, createEffects } from './effects.ts';

@@ -6,7 +6,7 @@ import { postgresNames } from '../../../shared/engines/postgres/names.ts';
 import { outboxReads } from '../../../shared/engines/postgres/outbox/read.ts';
 import { outboxSettles } from '../../../shared/engines/postgres/outbox/settle.ts';
 import { postgresOutboxStore } from '../../../shared/engines/postgres/outbox/store.ts';
-import { lambdaTelemetry } from '../../../shared/lambda/telemetry.ts';
+import { lambdaTelemetry } from '../../../shared/lambda/runtime/telemetry.ts';
 import { runRelay } from '../../../shared/outbox/relay.ts';
 import { relayDefaults } from '../../../shared/outbox/relay-options.ts';
 import { Quotas } from '../../../shared/outbox/store/quotas.ts';

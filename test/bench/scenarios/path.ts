@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inParallel } from '../../../shared/core/parallel.ts';
-import { readSettings, type Settings } from '../../../shared/lambda/config.ts';
 import { createIngest, createRelay, withTransaction } from '../../../shared/lambda/postgres/index.ts';
+import { readSettings, type Settings } from '../../../shared/lambda/settings/environment.ts';
 import { checkEffects, statementPerBatch } from '../contenders/effects.ts';
 import { batchHandler, messageType } from '../contenders/handlers.ts';
 import { benchInbox } from '../contenders/inbox.ts';

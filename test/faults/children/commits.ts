@@ -1,5 +1,5 @@
 import { replacing } from '../../../local/demo/functions/replace.ts';
-import type { Engine } from '../../../shared/lambda/engine.ts';
+import type { Engine } from '../../../shared/lambda/runtime/engine.ts';
 import type { TransactionScope } from '../../../shared/transaction/scope.ts';
 import { withCommit } from '../../support/engine/handling.ts';
 import type { TestTx } from '../../support/engine/test-engine.ts';

@@ -1,6 +1,6 @@
 /** A handler that never succeeds. The payload says where its process is killed. */
 import { Rejected } from '../../../shared/core/errors.ts';
-import { inboxHandlerFor } from '../../../shared/lambda/inbox-handler.ts';
+import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
 import { commitAsTold, fatefulEngine } from './commits.ts';
 import { writeEffect } from './engine.ts';
 import { type Fate, meet } from './points.ts';

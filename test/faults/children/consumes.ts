@@ -1,6 +1,6 @@
 /** An `sqsConsumer` whose process dies or freezes at the point that a message names. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { sqsConsumerFor } from '../../../shared/lambda/sqs-consumer.ts';
+import { sqsConsumerFor } from '../../../shared/lambda/functions/sqs-consumer.ts';
 import { commitAsTold, fatefulEngine } from './commits.ts';
 import { writeEffect } from './engine.ts';
 import { type Fate, fatesOf, isFirst, meet } from './points.ts';

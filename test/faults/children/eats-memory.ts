@@ -1,6 +1,6 @@
 /** A handler that writes its effect and then runs out of memory on one message. */
-import { inboxBatchHandlerFor } from '../../../shared/lambda/inbox-batch-handler.ts';
-import { inboxHandlerFor } from '../../../shared/lambda/inbox-handler.ts';
+import { inboxBatchHandlerFor } from '../../../shared/lambda/functions/inbox-batch-handler.ts';
+import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
 import { engine, writeEffect } from './engine.ts';
 
 const eaten: number[][] = [];

@@ -1,4 +1,4 @@
-import type { Engine } from '../../../shared/lambda/engine.ts';
+import type { Engine } from '../../../shared/lambda/runtime/engine.ts';
 import type { Sql, TestTx } from '../../support/engine/test-engine.ts';
 
 /** A child process cannot ask the test run for the engine, so it goes by the database URL. */

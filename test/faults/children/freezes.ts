@@ -1,6 +1,6 @@
 /** A handler that takes a lock, says so, and waits: the test freezes its process meanwhile. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { inboxHandlerFor } from '../../../shared/lambda/inbox-handler.ts';
+import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
 import { engine, run, writeEffect } from './engine.ts';
 
 export const handler = inboxHandlerFor(engine)<{ n: number }>(

@@ -1,6 +1,6 @@
 /** A handler whose process dies or fails at the point that a message names. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { inboxHandlerFor } from '../../../shared/lambda/inbox-handler.ts';
+import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
 import { commitAsTold, fatefulEngine } from './commits.ts';
 import { writeEffect } from './engine.ts';
 import { type Fate, isFirst, meet } from './points.ts';

@@ -1,5 +1,5 @@
 /** An ingest function that dies where a message asks: before storing it, or between storing and responding. */
-import { ingestFor } from '../../../shared/lambda/ingest.ts';
+import { ingestFor } from '../../../shared/lambda/functions/ingest.ts';
 import { engine } from './engine.ts';
 import { fatesOf, meet } from './points.ts';
 

@@ -1,7 +1,7 @@
 /** A handler that records its attempt, and whether that came too early by the database's clock. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RetryAfter } from '../../../shared/core/errors.ts';
-import { inboxHandlerFor } from '../../../shared/lambda/inbox-handler.ts';
+import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
 import { engine, run, writeEffect } from './engine.ts';
 import { type Fate, isFirst, meet } from './points.ts';
 

@@ -1,5 +1,5 @@
 /** A handler with a rate, whose process is killed by a message that says so. */
-import { inboxHandlerFor } from '../../../shared/lambda/inbox-handler.ts';
+import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
 import { engine, writeEffect } from './engine.ts';
 
 export const handler = inboxHandlerFor(engine)<{ kills?: true }>(

@@ -1,6 +1,6 @@
 /** The maintain function. An event may have its process killed at any statement. */
 import type { AdminEngine } from '../../../shared/engines/common/admin.ts';
-import { maintainFor } from '../../../shared/lambda/maintain.ts';
+import { maintainFor } from '../../../shared/lambda/functions/maintain.ts';
 import { engine } from './engine.ts';
 import { dieAsTold } from './statements.ts';
 

@@ -1,7 +1,7 @@
 /** A relay as a process of its own, so that it can be killed for real. Reports nothing; the database shows what it did. */
 import { Deadline } from '../../../shared/core/deadline.ts';
 import { silent } from '../../../shared/core/telemetry.ts';
-import { readSettings } from '../../../shared/lambda/config.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { runRelay } from '../../../shared/outbox/relay.ts';
 import { relayDefaults } from '../../../shared/outbox/relay-options.ts';
 import type { Publisher } from '../../../shared/publish/publisher.ts';

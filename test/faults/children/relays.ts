@@ -1,5 +1,5 @@
 /** The relay function with short waits. An event can kill its process at any statement. */
-import { relayFor } from '../../../shared/lambda/relay.ts';
+import { relayFor } from '../../../shared/lambda/functions/relay.ts';
 import { engine } from './engine.ts';
 import { dieAsTold } from './statements.ts';
 

@@ -1,6 +1,6 @@
 /** A handler that notes its attempt, and holds its message until its connection breaks, as often as the message says. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { inboxHandlerFor } from '../../../shared/lambda/inbox-handler.ts';
+import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
 import { engine, run, writeEffect } from './engine.ts';
 import { type Fate, isFirst } from './points.ts';
 

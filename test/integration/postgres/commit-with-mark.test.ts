@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { readSettings } from '../../../shared/lambda/config.ts';
 import { closeConnections, inboxBatchHandler, inboxHandler } from '../../../shared/lambda/postgres/index.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { engine } from '../../support/engine/engine.ts';
 import { inboxRow } from '../../support/inbox-rows.ts';
 import { tcpProxy } from '../../support/tcp-proxy.ts';

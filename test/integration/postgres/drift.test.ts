@@ -8,7 +8,7 @@ import { checkSchema } from '../../../shared/engines/postgres/schema/check.ts';
 import { expectedSchema } from '../../../shared/engines/postgres/schema/expected-schema.ts';
 import { migrate } from '../../../shared/engines/postgres/schema/migrate.ts';
 import { versionTableSql } from '../../../shared/engines/postgres/schema/migration-steps.ts';
-import { closeConnections } from '../../../shared/lambda/connections.ts';
+import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
 import { maintain } from '../../../shared/operations/maintain.ts';
 import { operate } from '../../../shared/operations/operate.ts';
 import { sqsEvent } from '../../../shared/testing/events.ts';

@@ -7,7 +7,7 @@ import { CATALOG_ONLY } from '../../../shared/engines/postgres/driver/settings.t
 import { postgresNames } from '../../../shared/engines/postgres/names.ts';
 import { createLogin } from '../../../shared/engines/postgres/schema/grants.ts';
 import { migrate } from '../../../shared/engines/postgres/schema/migrate.ts';
-import { closeConnections } from '../../../shared/lambda/connections.ts';
+import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
 import { lambdaContext } from '../../../shared/testing/events.ts';
 import { cli } from '../../support/cli.ts';
 import { urlAs } from '../../support/database.ts';

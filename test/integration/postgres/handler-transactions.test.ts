@@ -5,7 +5,6 @@ import { sql } from 'drizzle-orm';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { connect } from '../../../shared/engines/postgres/driver/connections.ts';
-import { readSettings } from '../../../shared/lambda/config.ts';
 import {
   closeConnections,
   createIngest,
@@ -13,6 +12,7 @@ import {
   type MessageHandler,
   sqsConsumer,
 } from '../../../shared/lambda/postgres/index.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { urlAs } from '../../support/database.ts';
 import { createMigratedDatabase } from '../../support/migrated.ts';
 

@@ -1,8 +1,8 @@
 import type pg from 'pg';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { readSettings } from '../../../shared/lambda/config.ts';
 import { closeConnections, createIngest, inboxHandler } from '../../../shared/lambda/postgres/index.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { createMigratedDatabase } from '../../support/migrated.ts';
 
 const { pool, url, drop } = await createMigratedDatabase();

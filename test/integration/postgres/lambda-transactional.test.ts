@@ -2,9 +2,12 @@ import middy from '@middy/core';
 import type { Context } from 'aws-lambda';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { PostgresTx } from '../../../shared/engines/postgres/driver/tx/client.ts';
-import { readSettings } from '../../../shared/lambda/config.ts';
+import type {
+  TransactionalContext,
+  TransactionalOptions,
+} from '../../../shared/lambda/functions/transactional.ts';
 import { closeConnections, transactional } from '../../../shared/lambda/postgres/index.ts';
-import type { TransactionalContext, TransactionalOptions } from '../../../shared/lambda/transactional.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { errorWith } from '../../support/errors.ts';
 import { createMigratedDatabase, type MigratedDatabase } from '../../support/migrated.ts';
 

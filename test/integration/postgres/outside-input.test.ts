@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import pg from 'pg';
 import { afterAll, describe, expect, inject, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
-import { runSqlFiles } from '../../../local/database.ts';
+import { runSqlFiles } from '../../../local/database/database.ts';
 import { postgresOutbox } from '../../../shared/engines/postgres/index.ts';
 import { postgresNames } from '../../../shared/engines/postgres/names.ts';
 import { migrationSql } from '../../../shared/engines/postgres/schema/migration-sql.ts';

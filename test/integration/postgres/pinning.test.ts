@@ -2,8 +2,8 @@
 import pg from 'pg';
 import { afterAll, expect, test, vi } from 'vitest';
 import { connect } from '../../../shared/engines/postgres/driver/connections.ts';
-import { closeConnections } from '../../../shared/lambda/connections.ts';
 import { inboxHandler } from '../../../shared/lambda/postgres/index.ts';
+import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
 import { postgres } from '../../support/engine/postgres.ts';
 import { settingsAt, tour } from '../../support/engine/tour.ts';
 import { inboxRow } from '../../support/inbox-rows.ts';

@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { silent } from '../../../shared/core/telemetry.ts';
-import { readSettings } from '../../../shared/lambda/config.ts';
-import { HARNESS } from '../../../shared/lambda/harness.ts';
 import { closeConnections, createRelay } from '../../../shared/lambda/postgres/index.ts';
+import { HARNESS } from '../../../shared/lambda/runtime/harness.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { fillOutbox, nullPublisher } from '../../bench/contenders/relay.ts';
 import { createMigratedDatabase } from '../../support/migrated.ts';
 import { tcpProxy } from '../../support/tcp-proxy.ts';

@@ -7,8 +7,8 @@ import {
   postgresNames,
   postgresOutboxStore,
 } from '../../../shared/engines/postgres/index.ts';
-import { closeConnections } from '../../../shared/lambda/connections.ts';
-import { migrateFor } from '../../../shared/lambda/migrate.ts';
+import { migrateFor } from '../../../shared/lambda/functions/migrate.ts';
+import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
 import { sqsEvent } from '../../../shared/testing/events.ts';
 import { enter, startConsoleProcess } from '../../support/console.ts';
 import { asAdmin, urlAs } from '../../support/database.ts';

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { handler } from '../../../functions/migrate/index.ts';
 import { checkSchema, migrate, postgresNames } from '../../../shared/engines/postgres/index.ts';
-import { closeConnections } from '../../../shared/lambda/connections.ts';
+import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
 import { cli } from '../../support/cli.ts';
 import { createDatabase, type TestDatabase } from '../../support/database.ts';
 import { legacySchema } from '../../support/legacy-schema.ts';

@@ -5,13 +5,13 @@ import pg from 'pg';
 import Cursor from 'pg-cursor';
 import QueryStream from 'pg-query-stream';
 import { afterAll, describe, expect, test, vi } from 'vitest';
-import { readSettings } from '../../../shared/lambda/config.ts';
 import {
   asPool,
   closeConnections,
   createIngest,
   inboxHandler,
 } from '../../../shared/lambda/postgres/index.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { sqsEvent } from '../../../shared/testing/events.ts';
 import { entries } from '../../support/entries.ts';
 import { createMigratedDatabase } from '../../support/migrated.ts';

@@ -17,7 +17,7 @@ import { afterAll, afterEach, assert, beforeEach, describe, expect, onTestFinish
 import { connect } from '../../../shared/engines/postgres/driver/connections.ts';
 import { postgresInboxStore } from '../../../shared/engines/postgres/inbox/store.ts';
 import { postgresOutboxStore } from '../../../shared/engines/postgres/outbox/store.ts';
-import { closeConnections } from '../../../shared/lambda/connections.ts';
+import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
 import { postgres } from '../../support/engine/postgres.ts';
 import { tour } from '../../support/engine/tour.ts';
 import { claimRequest, inboxRow, limits } from '../../support/inbox-rows.ts';

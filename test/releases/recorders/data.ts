@@ -1,5 +1,5 @@
 import pg from 'pg';
-import { eventText } from '../../../local/eventbridge.ts';
+import { eventText } from '../../../local/stand-ins/eventbridge.ts';
 import { startPostgres } from '../../../shared/testing/postgres.ts';
 import type { BuiltRelease, Recorder } from '../build.ts';
 import { releases } from '../releases.ts';

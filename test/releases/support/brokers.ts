@@ -1,7 +1,7 @@
 import { CreateTopicCommand, SNSClient, SubscribeCommand } from '@aws-sdk/client-sns';
 import { SQSClient } from '@aws-sdk/client-sqs';
-import { startEventBridge } from '../../../local/eventbridge.ts';
-import { type LocalQueue, localAws, localClient, startSqs } from '../../../local/sqs.ts';
+import { startEventBridge } from '../../../local/stand-ins/eventbridge.ts';
+import { type LocalQueue, localAws, localClient, startSqs } from '../../../local/stand-ins/sqs.ts';
 import { deleteRecords, receiveRecords } from '../../../shared/host/records.ts';
 
 export type Brokers = Awaited<ReturnType<typeof startBrokers>>;

@@ -1,7 +1,7 @@
 import type pg from 'pg';
 import { expect, onTestFinished, vi } from 'vitest';
 import { postgresAdmin } from '../../../shared/engines/postgres/admin.ts';
-import { maintainFor } from '../../../shared/lambda/maintain.ts';
+import { maintainFor } from '../../../shared/lambda/functions/maintain.ts';
 import { closeConnections } from '../../../shared/lambda/postgres/index.ts';
 import { createDatabase } from '../../support/database.ts';
 import { environmentFor, type Installation } from './installation.ts';

@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { sqlServerUrl } from '../../../local/sqlserver.ts';
+import { sqlServerUrl } from '../../../local/database/sqlserver.ts';
 import { errorText } from '../../../shared/core/error-text.ts';
 import { checks, firstRun } from './run.ts';
 

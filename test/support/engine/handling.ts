@@ -1,7 +1,11 @@
 import { Deadline } from '../../../shared/core/deadline.ts';
-import type { BoundTransaction, MessageHandler } from '../../../shared/inbox/context.ts';
-import { type HandleOptions, type HandlingReport, handleDue } from '../../../shared/inbox/handling.ts';
+import type { BoundTransaction, MessageHandler } from '../../../shared/inbox/attempt/call.ts';
 import type { FullInboxStore } from '../../../shared/inbox/store/store.ts';
+import {
+  type HandleOptions,
+  type HandlingReport,
+  handleDue,
+} from '../../../shared/inbox/worker/handle-due.ts';
 import type { AddResult, NewMessage } from '../../../shared/message/message.ts';
 import type { Transaction } from '../../../shared/transaction/transaction.ts';
 import type { EngineDatabase, TestTx } from './test-engine.ts';

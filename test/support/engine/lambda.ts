@@ -1,5 +1,5 @@
 import type { AdminEngine } from '../../../shared/engines/common/admin.ts';
-import type { Engine } from '../../../shared/lambda/engine.ts';
+import type { Engine } from '../../../shared/lambda/runtime/engine.ts';
 import { engine } from './engine.ts';
 import type { TestTx } from './test-engine.ts';
 

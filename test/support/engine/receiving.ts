@@ -1,11 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeEach } from 'vitest';
-import type { ReadOptions } from '../../../shared/inbox/batch.ts';
-import { readSettings } from '../../../shared/lambda/config.ts';
-import { closeConnections } from '../../../shared/lambda/connections.ts';
-import { inboxHandlerFor } from '../../../shared/lambda/inbox-handler.ts';
-import { ingestFor } from '../../../shared/lambda/ingest.ts';
-import { sqsConsumerFor } from '../../../shared/lambda/sqs-consumer.ts';
+import type { ReadOptions } from '../../../shared/inbox/sqs/records.ts';
+import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
+import { ingestFor } from '../../../shared/lambda/functions/ingest.ts';
+import { sqsConsumerFor } from '../../../shared/lambda/functions/sqs-consumer.ts';
+import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import type { SqsRecord } from '../../../shared/message/envelope/record.ts';
 import type { Message } from '../../../shared/message/message.ts';
 import { engine } from './engine.ts';

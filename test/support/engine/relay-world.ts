@@ -1,5 +1,11 @@
-import { type FaultGate, openGate } from '../../../local/faults.ts';
-import { type LocalQueue, type LocalSqs, localAws, type QueueOptions, startSqs } from '../../../local/sqs.ts';
+import { type FaultGate, openGate } from '../../../local/stand-ins/faults.ts';
+import {
+  type LocalQueue,
+  type LocalSqs,
+  localAws,
+  type QueueOptions,
+  startSqs,
+} from '../../../local/stand-ins/sqs.ts';
 import { Deadline } from '../../../shared/core/deadline.ts';
 import { silent, type Telemetry } from '../../../shared/core/telemetry.ts';
 import { type RelayReport, runRelay } from '../../../shared/outbox/relay.ts';

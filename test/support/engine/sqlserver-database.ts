@@ -1,5 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import { type CreatedDatabase, createSqlServerDatabase as createNamed } from '../../../local/sqlserver.ts';
+import {
+  type CreatedDatabase,
+  createSqlServerDatabase as createNamed,
+} from '../../../local/database/sqlserver.ts';
 
 /** A server where databases may be created: `sqlserver://sa:password@host:1433/master?encrypt=false`. */
 export const serverUrl = process.env['RELAYBOX_SQLSERVER_URL'];

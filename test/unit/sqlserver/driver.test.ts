@@ -16,7 +16,7 @@ import {
 import { sqlServerNames } from '../../../shared/engines/sqlserver/names.ts';
 import { sqlServerOutbox } from '../../../shared/engines/sqlserver/producer.ts';
 import { checkSchema } from '../../../shared/engines/sqlserver/schema/check.ts';
-import { classify } from '../../../shared/inbox/classify.ts';
+import { classify } from '../../../shared/inbox/attempt/classify.ts';
 import { errorWith } from '../../support/errors.ts';
 import { type TdsRequest, tdsServer } from '../../support/tds-server.ts';
 import { until } from '../../support/until.ts';

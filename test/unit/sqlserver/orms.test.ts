@@ -1,7 +1,7 @@
 import middy from '@middy/core';
 import knex from 'knex';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { readSettings } from '../../../shared/lambda/config.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import {
   asPool,
   closeConnections,

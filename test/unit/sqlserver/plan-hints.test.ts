@@ -5,7 +5,7 @@ import { sqlServerNames } from '../../../shared/engines/sqlserver/names.ts';
 import { lowered } from '../../../shared/engines/sqlserver/plan-hints.ts';
 import { sqlServerOutbox } from '../../../shared/engines/sqlserver/producer.ts';
 import { migrationSql } from '../../../shared/engines/sqlserver/schema/migration-sql.ts';
-import { readSettings } from '../../../shared/lambda/config.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { sqlServer } from '../../../shared/lambda/sqlserver/engine.ts';
 import { cli } from '../../support/cli.ts';
 import { tdsServer } from '../../support/tds-server.ts';

@@ -1,6 +1,6 @@
 import type { SqlExecutor } from '../../../core/executor.ts';
 import { characters } from '../../../core/text.ts';
-import { createInbox, type Inbox, type InboxOptions } from '../../../inbox/add.ts';
+import { createInbox, type Inbox, type InboxOptions } from '../../../inbox/add/add.ts';
 import { storableRow } from '../../../inbox/store/new-row.ts';
 import type { NewInboxRow } from '../../../inbox/store/store.ts';
 import type { Catalogue } from '../../../message/catalogue.ts';

@@ -1,5 +1,5 @@
 import { defaults } from '../../../core/defaults.ts';
-import type { ListQuery } from '../../../operations/operations.ts';
+import type { ListQuery } from '../../../operations/port.ts';
 import type { Box, ListState } from '../../../operations/responses.ts';
 import type { Bind } from '../driver/statement.ts';
 import { bucketOf, type Names } from '../names.ts';

@@ -7,7 +7,7 @@ import {
   warning,
 } from '../../../operations/findings.ts';
 import { plural } from '../../../operations/format.ts';
-import type { Rows } from '../../../operations/operations.ts';
+import type { Rows } from '../../../operations/port.ts';
 import type { Row } from '../../../operations/rows.ts';
 import { tablesOf } from '../../common/grants.ts';
 import { statement } from '../driver/statement.ts';

@@ -1,4 +1,4 @@
-import { type InboxChanges, originalHeader, type Rows } from '../../../operations/operations.ts';
+import { type InboxChanges, originalHeader, type Rows } from '../../../operations/port.ts';
 import type { Row } from '../../../operations/rows.ts';
 import { sqlState } from '../driver/connection-errors.ts';
 import { statement } from '../driver/statement.ts';

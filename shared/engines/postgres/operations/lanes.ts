@@ -1,4 +1,4 @@
-import type { Operations } from '../../../operations/operations.ts';
+import type { Operations } from '../../../operations/port.ts';
 import type { RequestOf } from '../../../operations/requests.ts';
 import type { LaneName } from '../../../operations/responses.ts';
 import { type Bind, composed, type Statement, statement } from '../driver/statement.ts';

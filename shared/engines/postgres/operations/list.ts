@@ -1,4 +1,4 @@
-import type { ListQuery, SortColumn } from '../../../operations/operations.ts';
+import type { ListQuery, SortColumn } from '../../../operations/port.ts';
 import type { Box } from '../../../operations/responses.ts';
 import { type Bind, composed, type Statement } from '../driver/statement.ts';
 import { inboxFailed, sameKey, standing } from '../inbox/keys.ts';

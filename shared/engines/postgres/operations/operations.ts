@@ -1,4 +1,4 @@
-import type { EngineOperations, Operations, OutboxLeases } from '../../../operations/operations.ts';
+import type { EngineOperations, Operations, OutboxLeases } from '../../../operations/port.ts';
 import { maintenanceOn } from '../../../operations/repairs.ts';
 import { scannedLanes } from '../../../operations/status.ts';
 import type { Database } from '../driver/database.ts';

@@ -1,4 +1,4 @@
-import type { Purges } from '../../../operations/operations.ts';
+import type { Purges } from '../../../operations/port.ts';
 import type { Purgeable } from '../../../operations/responses.ts';
 import { type Placeholders, statement } from '../driver/statement.ts';
 import type { Names } from '../names.ts';

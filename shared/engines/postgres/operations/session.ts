@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import type { Rows } from '../../../operations/operations.ts';
+import type { Rows } from '../../../operations/port.ts';
 import { rowsOf } from '../../../operations/rows.ts';
 import { borrow } from '../driver/connection.ts';
 import type { Database, DatabaseResult } from '../driver/database.ts';

@@ -1,4 +1,4 @@
-import type { Operations, Stretch } from '../../../operations/operations.ts';
+import type { Operations, Stretch } from '../../../operations/port.ts';
 import type { Box } from '../../../operations/responses.ts';
 import { statement } from '../driver/statement.ts';
 import type { Names } from '../names.ts';

@@ -1,4 +1,4 @@
-import { createInbox, type Inbox, type InboxOptions } from '../../../inbox/add.ts';
+import { createInbox, type Inbox, type InboxOptions } from '../../../inbox/add/add.ts';
 import type { NewInboxRow } from '../../../inbox/store/store.ts';
 import type { Catalogue } from '../../../message/catalogue.ts';
 import { tableNamesOf } from '../../../outbox/producer-environment.ts';

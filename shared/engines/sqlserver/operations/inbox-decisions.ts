@@ -1,6 +1,6 @@
 import type { Write } from '../../../inbox/store/settle.ts';
-import type { InboxChanges } from '../../../operations/operations.ts';
-import { originalHeader } from '../../../operations/operations.ts';
+import type { InboxChanges } from '../../../operations/port.ts';
+import { originalHeader } from '../../../operations/port.ts';
 import { type Row, rowsOf } from '../../../operations/rows.ts';
 import { lockConflict } from '../driver/connection-errors.ts';
 import type { InboxDatabase } from '../driver/database.ts';

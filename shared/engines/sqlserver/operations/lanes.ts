@@ -1,4 +1,4 @@
-import type { Operations } from '../../../operations/operations.ts';
+import type { Operations } from '../../../operations/port.ts';
 import type { LaneName } from '../../../operations/responses.ts';
 import { rowsOf } from '../../../operations/rows.ts';
 import { retried } from '../driver/connection-errors.ts';

@@ -1,4 +1,4 @@
-import type { ListQuery, SortColumn } from '../../../operations/operations.ts';
+import type { ListQuery, SortColumn } from '../../../operations/port.ts';
 import type { Box } from '../../../operations/responses.ts';
 import { digestFrom, digestHex } from '../digest.ts';
 import { type FilteredIndex, filterOf, looking } from '../hints.ts';

@@ -1,5 +1,5 @@
-import type { OutboxChanges, OutboxLeases } from '../../../operations/operations.ts';
-import { originalHeader } from '../../../operations/operations.ts';
+import type { OutboxChanges, OutboxLeases } from '../../../operations/port.ts';
+import { originalHeader } from '../../../operations/port.ts';
 import { type Row, rowsOf } from '../../../operations/rows.ts';
 import type { LaneLease } from '../../../outbox/store/store.ts';
 import type { InboxDatabase } from '../driver/database.ts';

@@ -1,4 +1,4 @@
-import type { Purges } from '../../../operations/operations.ts';
+import type { Purges } from '../../../operations/port.ts';
 import type { Purgeable } from '../../../operations/responses.ts';
 import { rowsOf } from '../../../operations/rows.ts';
 import type { InboxDatabase } from '../driver/database.ts';

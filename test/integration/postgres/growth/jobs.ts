@@ -3,7 +3,7 @@ import { Deadline } from '../../../../shared/core/deadline.ts';
 import type { FullInboxStore } from '../../../../shared/inbox/store/store.ts';
 import { maintain } from '../../../../shared/operations/maintain.ts';
 import { operate } from '../../../../shared/operations/operate.ts';
-import type { EngineOperations } from '../../../../shared/operations/operations.ts';
+import type { EngineOperations } from '../../../../shared/operations/port.ts';
 import type { Box } from '../../../../shared/operations/responses.ts';
 import { runRelay } from '../../../../shared/outbox/relay.ts';
 import { relayDefaults } from '../../../../shared/outbox/relay-options.ts';

@@ -20,7 +20,7 @@ import { Floors } from '../../../../shared/engines/postgres/outbox/floors.ts';
 import { outboxReads } from '../../../../shared/engines/postgres/outbox/read.ts';
 import { postgresOutboxStore } from '../../../../shared/engines/postgres/outbox/store.ts';
 import { insertRows, postgresProducer } from '../../../../shared/engines/postgres/producer.ts';
-import type { ListQuery } from '../../../../shared/operations/operations.ts';
+import type { ListQuery } from '../../../../shared/operations/port.ts';
 import { claimedMessage } from '../../../../shared/outbox/store/rows.ts';
 import { KEEP, outboxRow, outcome } from '../../../../shared/store-suite/outbox/harness.ts';
 import { claimRequest, inboxRow, limits } from '../../../support/inbox-rows.ts';

@@ -1,0 +1,247 @@
+import { Deadline } from '../../core/deadline.ts';
+import { errorText } from '../../core/error-text.ts';
+import { Halt } from '../../core/halt.ts';
+import { clampMs } from '../../core/time-limit.ts';
+import { type Subject, traced } from '../../message/trace.ts';
+import { limitsOf, type Transaction } from '../../transaction/transaction.ts';
+import type { FullInboxStore } from '../store/store.ts';
+import { type ClassifyOptions, classify, type HandlerFailure } from './classify.ts';
+import { noticeMs } from './slots.ts';
+
+/** How one attempt ended. `undone` means that the work asked for a rollback. */
+export type AttemptEnd<T> =
+  | { readonly kind: 'committed'; readonly value: T }
+  | { readonly kind: 'undone'; readonly value: T }
+  | AttemptFailure;
+
+/** An attempt that did not commit, or whose commit got no answer. */
+export interface AttemptFailure {
+  readonly kind: 'failure';
+  readonly failure: HandlerFailure;
+  /** The work ran out of time, so its effects outside the database are unknown. */
+  readonly cut?: true;
+  /** No transaction could be opened, so the handler did not run. */
+  readonly noConnection?: true;
+  /** The work ended the transaction itself, so it must not run again. */
+  readonly partlyCommitted?: true;
+}
+
+/** The limits of an attempt. */
+export interface AttemptOptions<Tx> extends ClassifyOptions {
+  readonly store: Pick<FullInboxStore<Tx>, 'begin' | 'reachable'>;
+  /** After this long, the attempt can no longer take effect. */
+  readonly limitMs: number;
+  /** The lease, if it is being renewed. A frozen process must not keep its locks for longer. */
+  readonly renewedLeaseMs?: number | undefined;
+  /** Aborted if a renewed lease is gone. The work is then cut at once. */
+  readonly leaseLost?: AbortSignal | undefined;
+  /** Asked once the transaction is open. If it resolves to false, the attempt ends as interrupted. */
+  readonly mayStart?: (() => Promise<boolean>) | undefined;
+  /** A new invocation would give it no more time. Running out then counts as a failure instead of an interruption. */
+  readonly fullTime: boolean;
+  /** Signals shutdown. Running work then has `drainMs` to finish. */
+  readonly signal: AbortSignal;
+  readonly drainMs: number;
+}
+
+/** Ends a transaction whose work is done. */
+export type Finish<T> = () => Promise<Exclude<AttemptEnd<T>, AttemptFailure>>;
+
+/** The plain way to finish: with a commit or a rollback. */
+export function ending<T>(
+  transaction: Transaction<unknown>,
+  kind: 'committed' | 'undone',
+  value: T,
+): Finish<T> {
+  return async () => {
+    await (kind === 'committed' ? transaction.commit() : transaction.rollback());
+    return { kind, value };
+  };
+}
+
+/** The work of an attempt. It calls `begin` once, when it needs the transaction, and returns how to end it. */
+export type AttemptWork<Tx, T> = (
+  begin: () => Promise<Transaction<Tx>>,
+  signal: AbortSignal,
+) => Promise<Finish<T>>;
+
+const MAX_RERUNS = 3;
+const NO_START = "The type's rate had no room for the message any more";
+const TIME_UP = 'The time limit for this message was reached';
+
+/**
+ * Runs work in its own transaction, within a time limit. A deadlock is not the message's fault, so its victim runs again
+ * as part of the same attempt, up to three times. Never rejects.
+ */
+export async function transact<Tx, T>(
+  options: AttemptOptions<Tx>,
+  work: AttemptWork<Tx, T>,
+): Promise<AttemptEnd<T>> {
+  const limit = Deadline.in(options.limitMs);
+  for (let reruns = 0; ; reruns++) {
+    const end = await new Attempt<Tx, T>(options, limit).run(work);
+    if (end.kind !== 'failure' || !end.failure.rerun || reruns === MAX_RERUNS) return end;
+  }
+}
+
+/**
+ * One run of the work, as a state machine.
+ *
+ * | state        | what may be under way               | what ends it                                           |
+ * |--------------|-------------------------------------|--------------------------------------------------------|
+ * | `preparing`  | the work, without a transaction     | it calls `begin` → `connecting`; it throws → failure   |
+ * | `connecting` | getting a connection, and BEGIN     | an answer → `working`; an error → database unavailable |
+ * | `working`    | the work's statements, or ROLLBACK  | it returns → `committing`; it throws → failure         |
+ * | `committing` | the finish that the work returned   | an answer → committed or undone; otherwise → failure   |
+ * | `cut`        | the work, which has no effect now   | nothing: the attempt has ended as out of time          |
+ *
+ * Two timers run in every state. The first aborts the work's signal shortly before the limit. The second, at the limit,
+ * closes the connection and moves to `cut`. Shutdown brings both forward to the end of the drain time, and a
+ * lost lease to now.
+ *
+ * A commit without an answer may have happened. It is reported as a failure, which is safe: the write that records the
+ * failure is fenced, and changes nothing if the message is already Processed.
+ */
+class Attempt<Tx, T> {
+  readonly #options: AttemptOptions<Tx>;
+  readonly #limit: Deadline;
+  readonly #stop = new AbortController();
+  readonly #timers: NodeJS.Timeout[] = [];
+  #state: 'preparing' | 'connecting' | 'working' | 'committing' | 'cut' = 'preparing';
+  #transaction: Transaction<Tx> | undefined;
+  #refused = false;
+  /** What the work threw. */
+  #thrown: HandlerFailure | undefined;
+
+  constructor(options: AttemptOptions<Tx>, limit: Deadline) {
+    this.#options = options;
+    this.#limit = limit;
+  }
+
+  async run(work: AttemptWork<Tx, T>): Promise<AttemptEnd<T>> {
+    const { signal, drainMs, leaseLost } = this.#options;
+    if (leaseLost?.aborted) return timeFailure(this.#options);
+    const { promise: end, resolve } = Promise.withResolvers<AttemptEnd<T>>();
+    const drain = (): void => this.#cutAfter(signal.reason instanceof Halt ? 0 : drainMs, resolve);
+    // A commit under way holds its row's lock. The renewal then misses the message because it is finished.
+    const lose = () => this.#state === 'committing' || this.#cutAfter(0, resolve);
+    leaseLost?.addEventListener('abort', lose);
+    this.#cutAfter(this.#limit.remainingMs(), resolve);
+    if (signal.aborted) drain();
+    else signal.addEventListener('abort', drain);
+    try {
+      return await Promise.race([end, this.#work(work).catch((error) => this.#fail(error))]);
+    } finally {
+      signal.removeEventListener('abort', drain);
+      leaseLost?.removeEventListener('abort', lose);
+      for (const timer of this.#timers) clearTimeout(timer);
+    }
+  }
+
+  async #work(work: AttemptWork<Tx, T>): Promise<AttemptEnd<T>> {
+    const finish = await work(() => this.#begin(), this.#stop.signal);
+    if (this.#state === 'cut' || this.#endedInside()) return await this.#fail(undefined);
+    this.#enter('committing');
+    return await finish();
+  }
+
+  async #begin(): Promise<Transaction<Tx>> {
+    this.#enter('connecting');
+    const { store, renewedLeaseMs, mayStart } = this.#options;
+    this.#transaction = await store.begin({
+      ...limitsOf(this.#limit.remainingMs()),
+      ...(renewedLeaseMs && { idleMs: renewedLeaseMs, keepAlive: true }),
+    });
+    if (this.#state === 'cut') await this.#transaction.destroy();
+    this.#enter('working');
+    this.#refused = mayStart !== undefined && !(await mayStart());
+    if (this.#refused) throw new Error(NO_START);
+    // The time may have run out meanwhile.
+    this.#enter('working');
+    return this.#transaction;
+  }
+
+  #enter(state: 'connecting' | 'working' | 'committing'): void {
+    if (this.#state === 'cut') throw new Error(TIME_UP);
+    this.#state = state;
+  }
+
+  async #fail(error: unknown): Promise<AttemptFailure> {
+    if (this.#state === 'cut') return this.#outOfTime();
+    if (this.#state === 'connecting')
+      return { ...failure('unavailable', errorText(error)), noConnection: true };
+    this.#thrown = this.#refused ? { kind: 'interrupted', reason: NO_START } : classify(error, this.#options);
+    if (this.#state === 'working') {
+      const endedInside = this.#endedInside();
+      await (endedInside ? this.#transaction?.destroy() : this.#transaction?.rollback());
+      if (endedInside) return endedInside;
+    }
+    // A message can break its own connection every time. Only another connection shows that the database is down.
+    if (this.#transaction && !(await this.#options.store.reachable()))
+      return failure('unavailable', errorText(error));
+    if (this.#stop.signal.aborted) return this.#outOfTime();
+    return { kind: 'failure', failure: this.#thrown };
+  }
+
+  #cutAfter(afterMs: number, end: (end: AttemptFailure) => void): void {
+    // A timer of more than 24 days would fire immediately.
+    const ms = clampMs(afterMs);
+    const abort = (): void => this.#stop.abort(new Error(TIME_UP));
+    const cut = async (): Promise<void> => {
+      const committing = this.#state === 'committing';
+      this.#state = 'cut';
+      abort();
+      await this.#transaction?.destroy();
+      // Closing the connection settles a pending COMMIT, whose answer may already have arrived.
+      if (!committing) end(this.#outOfTime());
+    };
+    this.#timers.push(setTimeout(abort, ms - noticeMs(ms)), setTimeout(cut, ms));
+  }
+
+  /** What the work committed itself cannot be undone. A retry could repeat it, so an operator has to decide. */
+  #endedInside(): AttemptFailure | undefined {
+    const how = this.#transaction?.endedInside?.();
+    if (how === undefined) return undefined;
+    return { ...failure('rejected', `The message will not be retried: ${how}`), partlyCommitted: true };
+  }
+
+  #outOfTime(): AttemptFailure {
+    return this.#endedInside() ?? { ...timeFailure(this.#options, this.#thrown), cut: true };
+  }
+}
+
+/** What the work throws when it is asked to stop says nothing about the message, but may name a service that hangs. */
+function timeFailure(
+  { fullTime, limitMs, signal, leaseLost }: AttemptOptions<unknown>,
+  thrown?: HandlerFailure,
+): AttemptFailure {
+  if (leaseLost?.aborted) return failure('interrupted', 'The lease was lost');
+  if (signal.aborted) return failure('interrupted', 'The process is shutting down');
+  if (!fullTime) return failure('interrupted', 'The invocation ran out of time');
+  const seconds = Math.round(limitMs / 100) / 10;
+  if (thrown?.serviceDown)
+    return {
+      kind: 'failure',
+      failure: { ...thrown, reason: `Timed out after ${seconds} s: ${thrown.reason}` },
+    };
+  return failure(
+    'failed',
+    `Timed out: the handler did not finish within ${seconds} s. Make the handler faster, or raise the function's timeout.`,
+  );
+}
+
+function failure(kind: HandlerFailure['kind'], reason: string): AttemptFailure {
+  return { kind: 'failure', failure: { kind, reason, ...(kind === 'unavailable' && { laneWide: true }) } };
+}
+
+/** Runs an attempt in a `process` span, so that the span covers the schema check and the commit as well as the handler. */
+export function processSpan<T>(
+  subject: () => Subject,
+  attempt: () => Promise<AttemptEnd<T>>,
+): Promise<AttemptEnd<T>> {
+  return traced('process', subject, async (span) => {
+    const end = await attempt();
+    if (end.kind === 'failure') span?.fail(end.failure);
+    return end;
+  });
+}

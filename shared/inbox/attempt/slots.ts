@@ -1,0 +1,90 @@
+import type { Logger } from '../../core/telemetry.ts';
+
+/**
+ * The scheduler of `inboxHandler`, `inboxBatchHandler` and `sqsConsumer`. It runs a limited number of jobs at once, each
+ * with one connection, and gives a slot to the next job as soon as it is free.
+ */
+export class Slots {
+  readonly #logger: Logger;
+  readonly #waiting: (() => void)[] = [];
+  #size: number;
+  #running = 0;
+  /** Why the latest slot was closed. */
+  #refusal: string | undefined;
+
+  constructor(size: number, logger: Logger) {
+    this.#size = size;
+    this.#logger = logger;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** How many more jobs would start at once. */
+  get free(): number {
+    return this.#size - this.#running;
+  }
+
+  /** True if no job waits for a slot. */
+  get caughtUp(): boolean {
+    return this.#waiting.length === 0;
+  }
+
+  get idle(): boolean {
+    return this.#running === 0;
+  }
+
+  /** Runs a job when a slot is free. Jobs start in the order in which they were given. */
+  async run<Result>(job: () => Promise<Result>): Promise<Result> {
+    if (this.free > 0) this.#running++;
+    else await new Promise<void>((start) => this.#waiting.push(start));
+    try {
+      return await job();
+    } finally {
+      const next = this.#waiting.shift();
+      if (next) next();
+      else this.#running--;
+    }
+  }
+
+  /**
+   * For a job that got no connection: closes its slot, and resolves to true once the job has another one. The last slot
+   * stays open and resolves to false, because then the database is unavailable.
+   */
+  async trade(reason: string): Promise<boolean> {
+    if (this.#size === 1) return false;
+    this.#size--;
+    this.#running--;
+    this.#refusal = reason;
+    // An empty slot has no connection either, but finding that out is how an outage shows.
+    if (this.free > 0) this.#running++;
+    else await new Promise<void>((start) => this.#waiting.unshift(start));
+    return true;
+  }
+
+  /** Call it at the end, unless the database was unavailable. That closes slots too, and has its own log line. */
+  warnIfReduced(): void {
+    if (this.#refusal === undefined) return;
+    const fields = { parallelism: this.#size, reason: this.#refusal };
+    this.#logger.warn('No connection was available, so parallelism was reduced', fields);
+  }
+}
+
+/** True while a new invocation would offer hardly more than `leftMs`. Running out of time is then the job's own fault. */
+export function isFullTime(leftMs: number, fullMs: number): boolean {
+  return leftMs >= fullMs * 0.9;
+}
+
+/** How long before a time limit the work is asked to stop. */
+export function noticeMs(limitMs: number): number {
+  return Math.min(1_000, limitMs / 10);
+}
+
+/**
+ * True if a job may start: it has all the time that it could ever get, or as much as the slowest one took. None starts
+ * once running ones are asked to stop, or those would start again.
+ */
+export function fits(leftMs: number, fullMs: number, slowestMs: number): boolean {
+  return leftMs > (isFullTime(leftMs, fullMs) ? 0 : Math.max(slowestMs, noticeMs(fullMs)));
+}

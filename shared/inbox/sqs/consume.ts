@@ -1,0 +1,268 @@
+import { Deadline } from '../../core/deadline.ts';
+import { defaults } from '../../core/defaults.ts';
+import { digestOfList } from '../../core/digest.ts';
+import type { Telemetry } from '../../core/telemetry.ts';
+import { names } from '../../message/envelope/names.ts';
+import type { ReadMessage } from '../../message/envelope/read-message.ts';
+import { fifoGroupOf, type SqsRecord } from '../../message/envelope/record.ts';
+import { loopReason } from '../../message/hops.ts';
+import { traced } from '../../message/trace.ts';
+import { type AttemptEnd, ending, processSpan, transact } from '../attempt/attempt.ts';
+import {
+  callHandler,
+  type Handling,
+  messageLogger,
+  readMessage,
+  type UnreadMessage,
+} from '../attempt/call.ts';
+import type { ClassifyOptions, HandlerFailure } from '../attempt/classify.ts';
+import { fits, isFullTime, Slots } from '../attempt/slots.ts';
+import type { FullInboxStore } from '../store/store.ts';
+import { consumedFormerly } from './earlier-releases.ts';
+import { notStored } from './ingest.ts';
+import {
+  Batch,
+  logFields,
+  queueSubject,
+  type ReadOptions,
+  redeliver,
+  type SqsBatchResponse,
+} from './records.ts';
+
+/** A record whose handler chose when it comes back. */
+export interface DelayedRecord {
+  readonly record: SqsRecord;
+  /** From now, 0 or more. */
+  readonly seconds: number;
+}
+
+/** A consumer that takes messages straight from a queue. */
+export interface ConsumeOptions<Payload, Tx, Outbox>
+  extends Handling<Payload, Tx, Outbox>,
+    ReadOptions,
+    Pick<ClassifyOptions, 'keepQueryValues'> {
+  readonly store: Pick<
+    FullInboxStore<Tx>,
+    'begin' | 'reachable' | 'receive' | 'findReceipt' | 'differsFromReceipt'
+  >;
+  /** Each consumer handles a message once. */
+  readonly consumer: string;
+  /** The sender's name, used for deduplication. @default the name in the message */
+  readonly source?: string | undefined;
+  /** Passes the batch's `RetryAfter` times on to the queue. Must not reject. */
+  readonly delay?: ((records: readonly DelayedRecord[]) => Promise<void>) | undefined;
+  /** How many records, or FIFO groups, run at once. @default 4 */
+  readonly parallelism?: number | undefined;
+  readonly deadline: Deadline;
+  /** Kept free before the deadline, to respond in time. @default 1,500 */
+  readonly marginMs?: number;
+  readonly signal?: AbortSignal;
+  /** @default 30,000 */
+  readonly drainMs?: number;
+  readonly maxHops?: number | undefined;
+  readonly telemetry?: Telemetry;
+}
+
+type Skipped = 'Duplicates' | 'DuplicatesThatDiffer';
+
+/** Why a record stays on the queue. */
+interface Unfinished {
+  readonly cause: 'message' | 'database' | 'time';
+  /** When the handler wants it back. @default after the queue's visibility timeout */
+  readonly due?: Deadline;
+}
+
+/**
+ * Handles each message once: its receipt commits with the handler's work, and a duplicate is acknowledged without
+ * running. If a FIFO record stays on the queue, so does the rest of its group, and for the same time.
+ */
+export async function consumeRecords<Payload, Tx, Outbox>(
+  records: readonly SqsRecord[],
+  options: ConsumeOptions<Payload, Tx, Outbox>,
+): Promise<SqsBatchResponse> {
+  const { telemetry } = options;
+  const consumer = new RecordConsumer(records, options);
+  const unfinished = await consumer.consumeAll();
+  const { database = [], time } = Object.groupBy(
+    records,
+    (record) => unfinished.get(record)?.cause ?? 'done',
+  );
+  notStored(database, consumer.outage, telemetry);
+  if (time)
+    telemetry?.logger.info('Ran out of time, so some records were not processed', { records: time.length });
+  const delayed = [...unfinished].flatMap(([record, { due }]) =>
+    due ? [{ record, seconds: Math.max(0, due.remainingMs() / 1000) }] : [],
+  );
+  if (delayed.length > 0) await options.delay?.(delayed);
+  return redeliver(records.filter((record) => unfinished.has(record)));
+}
+
+class RecordConsumer<Payload, Tx, Outbox> {
+  /** Why the database is unavailable. Once this is set, no further record starts. */
+  outage: string | undefined;
+  readonly #options: ConsumeOptions<Payload, Tx, Outbox>;
+  readonly #batch: Batch;
+  readonly #fullMs: number;
+  readonly #unfinished = new Map<SqsRecord, Unfinished>();
+  /** FIFO groups, and records that have none. */
+  readonly #groups: readonly SqsRecord[][];
+  readonly #slots: Slots;
+  #slowestMs = 0;
+  /** Set once the handler has thrown `Throttled`. No further record starts, and each waits as long. */
+  #hold: Unfinished | undefined;
+
+  constructor(records: readonly SqsRecord[], options: ConsumeOptions<Payload, Tx, Outbox>) {
+    this.#options = options;
+    this.#batch = new Batch(options, () => `consumer:${options.consumer || 'default'}`);
+    this.#fullMs = this.#remainingMs();
+    this.#groups = [...Map.groupBy(records, (record) => fifoGroupOf(record) ?? record).values()];
+    const size = Math.min(options.parallelism ?? defaults.parallelism, this.#groups.length);
+    this.#slots = new Slots(size, this.#batch.telemetry.logger);
+  }
+
+  /** Returns the records that stay on the queue. Never rejects. */
+  async consumeAll(): Promise<ReadonlyMap<SqsRecord, Unfinished>> {
+    await Promise.all(this.#groups.map((group) => this.#slots.run(() => this.#consumeGroup(group))));
+    if (this.outage === undefined) this.#slots.warnIfReduced();
+    return this.#unfinished;
+  }
+
+  async #consumeGroup(group: readonly SqsRecord[]): Promise<void> {
+    let stopped: Unfinished | undefined;
+    for (const record of group) {
+      stopped ??= await this.#consume(record);
+      if (stopped) this.#unfinished.set(record, stopped);
+    }
+  }
+
+  /** Runs the record's messages in order, each in its own transaction. */
+  async #consume(record: SqsRecord): Promise<Unfinished | undefined> {
+    const obstacle = this.#obstacle();
+    if (obstacle) return obstacle;
+    const read = await this.#receive(record);
+    if ('unreadable' in read) {
+      this.#batch.noteUnreadable(record, read.unreadable.reason);
+      return { cause: 'message' };
+    }
+    let unfinished: Unfinished | undefined;
+    for (const message of read.messages)
+      unfinished ??= this.#obstacle() ?? (await this.#handle(record, message));
+    return unfinished;
+  }
+
+  /** Lambda did the polling, so the span only marks the arrival. An unreadable record gets no other span. */
+  #receive(record: SqsRecord) {
+    const read = this.#batch.read(record);
+    const subject = () =>
+      queueSubject(record, this.#options.consumer, 'messages' in read ? read.messages : []);
+    return traced('receive', subject, async (span) => {
+      if ('unreadable' in read) span?.fail({ kind: 'rejected', reason: read.unreadable.reason });
+      return read;
+    });
+  }
+
+  #obstacle(): Unfinished | undefined {
+    if (this.outage !== undefined) return { cause: 'database' };
+    if (this.#hold) return this.#hold;
+    const inTime = fits(this.#remainingMs(), this.#fullMs, this.#slowestMs);
+    return inTime && !this.#options.signal?.aborted ? undefined : { cause: 'time' };
+  }
+
+  #remainingMs(): number {
+    return this.#options.deadline.remainingMs() - (this.#options.marginMs ?? 1_500);
+  }
+
+  async #handle(record: SqsRecord, message: ReadMessage): Promise<Unfinished | undefined> {
+    const batch = this.#batch;
+    if (loopReason(message.headers, this.#options.maxHops) !== null) {
+      batch.note('HopLimit', record, message);
+      return { cause: 'message' };
+    }
+    const began = performance.now();
+    const end = await processSpan(
+      () => queueSubject(record, this.#options.consumer, [message]),
+      () => this.#attempt(record, message),
+    );
+    const ms = performance.now() - began;
+    if (end.kind === 'undone') {
+      batch.note(end.value ?? 'Duplicates', record, message);
+      return undefined;
+    }
+    if (end.kind === 'failure' && end.noConnection && (await this.#slots.trade(end.failure.reason)))
+      return this.#obstacle() ?? (await this.#handle(record, message));
+    batch.telemetry.count('HandlerMs', ms, batch.laneOf(message));
+    if (end.kind === 'failure') return this.#fail(record, message, end.failure);
+    this.#slowestMs = Math.max(this.#slowestMs, ms);
+    batch.telemetry.count('Handled', 1, batch.laneOf(message));
+    return undefined;
+  }
+
+  #fail(record: SqsRecord, message: ReadMessage, failure: HandlerFailure): Unfinished {
+    if (failure.laneWide) {
+      this.outage = failure.reason;
+      return { cause: 'database' };
+    }
+    const { telemetry } = this.#batch;
+    const { kind, retryAfterSeconds: seconds } = failure;
+    telemetry.count(kind === 'interrupted' ? 'Released' : 'Retried', 1, this.#batch.laneOf(message));
+    telemetry.logger.warn('A message was not handled and will stay on the queue', {
+      ...logFields(record, message),
+      ...failure,
+    });
+    // The wait counts from now, however long the rest of the batch takes.
+    const unfinished: Unfinished = {
+      cause: 'message',
+      ...(seconds !== undefined && { due: Deadline.in(seconds * 1000) }),
+    };
+    if (failure.throttled) this.#hold ??= unfinished;
+    return unfinished;
+  }
+
+  async #attempt(record: SqsRecord, read: ReadMessage): Promise<AttemptEnd<Skipped | undefined>> {
+    const { store, consumer, keepQueryValues } = this.#options;
+    const { signal = new AbortController().signal, drainMs = defaults.drainSeconds * 1000 } = this.#options;
+    const source = this.#options.source ?? read.headers[names.source] ?? '';
+    const content = digestOfList(read.messageType, read.payload);
+    const receipt = { consumer, source, content, externalMessageId: read.externalId ?? read.id };
+    const limits = {
+      store,
+      signal,
+      drainMs,
+      keepQueryValues,
+      limitMs: this.#remainingMs(),
+      fullTime: isFullTime(this.#remainingMs(), this.#fullMs),
+    };
+    let committed: (() => Promise<void>) | undefined;
+    const end = await transact<Tx, Skipped | undefined>(limits, async (begin, timeUp) => {
+      const transaction = await begin();
+      if (!(await store.receive(transaction, receipt))) {
+        const differs = await store.differsFromReceipt(transaction, receipt);
+        return ending(transaction, 'undone', differs ? 'DuplicatesThatDiffer' : 'Duplicates');
+      }
+      if (await consumedFormerly(store, transaction, this.#options, read))
+        return ending(transaction, 'undone', 'Duplicates');
+      const message = await readMessage<Payload>(toUnread(record, read, source), this.#options);
+      const logger = messageLogger(this.#batch.telemetry.logger, message);
+      const tools = {
+        cause: { headers: read.headers, correlationId: message.correlationId },
+        signal: timeUp,
+        logger,
+      };
+      committed = await callHandler(this.#options, transaction, message, tools);
+      return ending(transaction, 'committed', undefined);
+    });
+    if (end.kind === 'committed') await committed?.();
+    return end;
+  }
+}
+
+/** There is no inbox row here, so the attempt and the time come from the queue. */
+function toUnread({ attributes }: SqsRecord, read: ReadMessage, source: string): UnreadMessage {
+  return {
+    ...read,
+    externalMessageId: read.id,
+    source,
+    attempt: Number(attributes?.ApproximateReceiveCount) || 1,
+    createdAt: new Date(Number(attributes?.SentTimestamp) || Date.now()).toISOString(),
+  };
+}

@@ -1,0 +1,209 @@
+import { defaults } from '../../core/defaults.ts';
+import { errorText } from '../../core/error-text.ts';
+import type { Telemetry } from '../../core/telemetry.ts';
+import { names, UNHANDLED_LANE, UNREADABLE_TYPE } from '../../message/envelope/names.ts';
+import type { ReadMessage } from '../../message/envelope/read-message.ts';
+import { fifoGroupOf, type SqsRecord, storeRecord } from '../../message/envelope/record.ts';
+import { loopReason } from '../../message/hops.ts';
+import { contentBytes } from '../../message/limits.ts';
+import { traced } from '../../message/trace.ts';
+import { refusesRow } from '../store/database-errors.ts';
+import type { FullInboxStore, NewInboxRow } from '../store/store.ts';
+import { storedFormerly } from './earlier-releases.ts';
+import { Batch, queueSubject, type ReadOptions, redeliver, type SqsBatchResponse } from './records.ts';
+
+/** Which inbox stores the records, and how. */
+export interface IngestOptions extends ReadOptions {
+  readonly store: Pick<FullInboxStore, 'ingest' | 'findRows'>;
+  /** The empty string is the default consumer. */
+  readonly consumer: string;
+  /** The source that identifies messages in this inbox, regardless of the name in the message. */
+  readonly source: string;
+  /** @default 5 */
+  readonly maxRetries?: number | undefined;
+  /** @default 64 */
+  readonly maxHops?: number | undefined;
+  /** Types with a handler get a metric lane of their own. */
+  readonly hasHandler?: (messageType: string) => boolean;
+  /** Wakes the handlers of the types that were added. */
+  readonly wake?: ((messageTypes: readonly string[]) => Promise<void>) | undefined;
+  readonly telemetry?: Telemetry | undefined;
+}
+
+/** Bounds how long a statement holds its keys' locks, and keeps its sorts in memory. */
+const ROWS_PER_STATEMENT = 1_000;
+
+/**
+ * Stores each message of a batch once. An unreadable record becomes a Failed row with its raw body.
+ * Only records that cannot be stored stay on the queue.
+ */
+export async function ingest(
+  records: readonly SqsRecord[],
+  options: IngestOptions,
+): Promise<SqsBatchResponse> {
+  const run = new Ingest(options);
+  const stored = new Set<SqsRecord>();
+  const stoppedGroups = new Set<string | undefined>();
+  let reason: string | undefined;
+
+  /** If the database refuses a row, the list is halved until that row stands alone. Other errors end the batch. */
+  async function store(given: readonly Arrival[]): Promise<void> {
+    const arrivals = given.filter(({ record }) => !stoppedGroups.has(fifoGroupOf(record)));
+    const [first] = arrivals;
+    if (!first) return;
+    try {
+      await run.write(arrivals);
+      for (const { record } of arrivals) stored.add(record);
+    } catch (error) {
+      if (!refusesRow(error)) throw error;
+      reason = errorText(error);
+      const { record } = first;
+      if (arrivals.length > 1) {
+        await store(arrivals.splice(0, Math.ceil(arrivals.length / 2)));
+        await store(arrivals);
+      } else if ('messages' in first) {
+        await store([{ record, unreadable: { reason: `the database refused it: ${reason}` } }]);
+      } else if (fifoGroupOf(record) !== undefined) stoppedGroups.add(fifoGroupOf(record));
+    }
+  }
+
+  try {
+    for (const arrivals of statements(records, run)) await store(arrivals);
+  } catch (error) {
+    reason = errorText(error);
+  }
+  await run.wake();
+  return notStored(
+    records.filter((record) => !stored.has(record)),
+    reason,
+    options.telemetry,
+  );
+}
+
+/** Reads only as many records as one statement takes. A record that is larger than that gets a statement of its own. */
+function* statements(records: readonly SqsRecord[], run: Ingest): Generator<Arrival[]> {
+  let open = { arrivals: [] as Arrival[], rows: 0, bytes: 0 };
+  for (const record of records) {
+    const arrival = run.read(record);
+    const messages = 'messages' in arrival ? arrival.messages : [];
+    const rows = Math.max(messages.length, 1);
+    const bytes = messages.reduce((sum, message) => sum + contentBytes(message), 0);
+    if (open.rows + rows > ROWS_PER_STATEMENT || open.bytes + bytes > defaults.claimBytes) {
+      yield open.arrivals;
+      open = { arrivals: [], rows: 0, bytes: 0 };
+    }
+    open.arrivals.push(arrival);
+    open.rows += rows;
+    open.bytes += bytes;
+  }
+  yield open.arrivals;
+}
+
+/** Counts and logs the records that the database did not take, and leaves them on the queue. */
+export function notStored(
+  records: readonly SqsRecord[],
+  reason: string | undefined,
+  telemetry: Telemetry | undefined,
+): SqsBatchResponse {
+  if (records.length > 0) {
+    telemetry?.count('NotStored', records.length);
+    const fields = { records: records.length, reason };
+    telemetry?.logger.error(
+      'Some records could not be stored in the database. They will stay on the queue',
+      fields,
+    );
+  }
+  return redeliver(records);
+}
+
+/** A record and what it holds. Its messages are stored together or not at all. */
+type Arrival = { readonly record: SqsRecord } & ReturnType<Batch['read']>;
+
+/** Turns records into rows and writes them. It remembers the types it added, to wake their handlers. */
+export class Ingest {
+  readonly #options: IngestOptions;
+  readonly #batch: Batch;
+  readonly #addedTypes = new Set<string>();
+
+  constructor(options: IngestOptions) {
+    this.#options = options;
+    this.#batch = new Batch(options, (type) => (options.hasHandler?.(type) ? type : UNHANDLED_LANE));
+  }
+
+  read(record: SqsRecord): Arrival {
+    return { record, ...this.#batch.read(record) };
+  }
+
+  /** Writes all rows or none. */
+  async write(arrivals: readonly Arrival[]): Promise<void> {
+    const batch = this.#batch;
+    const entries = arrivals.flatMap(
+      (arrival): { record: SqsRecord; row: NewInboxRow; message?: ReadMessage }[] => {
+        const { record } = arrival;
+        if ('unreadable' in arrival)
+          return [{ record, row: this.#unreadableRow(record, arrival.unreadable.reason) }];
+        return arrival.messages.map((message) => ({ record, message, row: this.#row(message) }));
+      },
+    );
+    if (entries.length === 0) return;
+    const { store, consumer, source } = this.#options;
+    const messages = entries.flatMap(({ message }) => message ?? []);
+    const results = await traced(
+      'receive',
+      () => queueSubject(entries[0]?.record, consumer, messages),
+      async () => {
+        const known = await storedFormerly(store, { consumer, source }, messages);
+        const rows = entries.flatMap(({ row, message }) => (message && known.has(message) ? [] : row));
+        const stored = await store.ingest(rows);
+        return new Map(rows.map((row, index) => [row, stored[index]]));
+      },
+    );
+    for (const { record, row, message } of entries) {
+      const { added, differs } = results.get(row) ?? {};
+      if (!message && !added) batch.telemetry.count('Duplicates', 1, UNREADABLE_TYPE);
+      else if (!message) batch.noteUnreadable(record, row.failedReason ?? '');
+      else if (!added) batch.note(differs ? 'DuplicatesThatDiffer' : 'Duplicates', record, message);
+      else if (row.failedReason !== null) batch.note('HopLimit', record, message);
+      else {
+        batch.telemetry.count('Ingested', 1, batch.laneOf(message));
+        this.#addedTypes.add(row.messageType);
+      }
+    }
+  }
+
+  /** Never rejects: the rows are stored, so the next sweep finds them. */
+  async wake(): Promise<void> {
+    try {
+      if (this.#addedTypes.size > 0) await this.#options.wake?.([...this.#addedTypes]);
+    } catch (error) {
+      this.#batch.telemetry.logger.debug('Could not wake the handlers', { reason: errorText(error) });
+    }
+  }
+
+  #row(message: ReadMessage): NewInboxRow {
+    const { consumer, source, maxRetries = defaults.inboxMaxRetries, maxHops } = this.#options;
+    const { id, messageType, payload, correlationId, partitionKey } = message;
+    const externalMessageId = message.externalId ?? id;
+    // The handler gets the sender's id, even if the row is stored under another.
+    const headers = externalMessageId === id ? message.headers : { ...message.headers, [names.id]: id };
+    const failedReason = loopReason(headers, maxHops);
+    return {
+      consumer,
+      source,
+      externalMessageId,
+      messageType,
+      payload,
+      headers,
+      correlationId,
+      partitionKey,
+      maxRetries,
+      failedReason,
+    };
+  }
+
+  #unreadableRow(record: SqsRecord, reason: string): NewInboxRow {
+    const { externalMessageId: id, ...stored } = storeRecord(record);
+    const message = { id, ...stored, messageType: UNREADABLE_TYPE, correlationId: null, partitionKey: null };
+    return { ...this.#row(message), failedReason: `The record could not be read: ${reason}` };
+  }
+}

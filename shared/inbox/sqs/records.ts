@@ -1,0 +1,124 @@
+import { type Logger, silent, type Telemetry } from '../../core/telemetry.ts';
+import { storable } from '../../core/text.ts';
+import { type Mapping, mapRecord } from '../../message/envelope/mapping.ts';
+import { UNREADABLE_TYPE } from '../../message/envelope/names.ts';
+import type { EnvelopeOptions } from '../../message/envelope/read.ts';
+import type { ReadMessage } from '../../message/envelope/read-message.ts';
+import type { SqsRecord } from '../../message/envelope/record.ts';
+import { columns } from '../../message/limits.ts';
+import type { Subject } from '../../message/trace.ts';
+
+/** How ingest and `sqsConsumer` turn records into messages. */
+export interface ReadOptions extends EnvelopeOptions {
+  /** Reads records in a custom format. */
+  readonly mapping?: Mapping | undefined;
+  /**
+   * The message types to accept. All others are acknowledged, counted as `Dropped`, and gone for good.
+   * @default `RELAYBOX_INBOX_MESSAGE_TYPES`, or all types
+   */
+  readonly messageTypes?: readonly string[] | undefined;
+  /**
+   * What makes two CloudEvents duplicates. Choose `id` only if one event can arrive under several sources.
+   * @default `RELAYBOX_CLOUDEVENT_IDENTITY`, or `source-and-id`
+   */
+  readonly cloudEventIdentity?: 'source-and-id' | 'id' | undefined;
+}
+
+/** What Lambda's SQS trigger expects. SQS redelivers the records listed, and Lambda deletes all others. */
+export interface SqsBatchResponse {
+  readonly batchItemFailures: { readonly itemIdentifier: string }[];
+}
+
+/** The response that leaves these records on the queue. */
+export function redeliver(records: readonly SqsRecord[]): SqsBatchResponse {
+  return { batchItemFailures: records.map(({ messageId }) => ({ itemIdentifier: messageId })) };
+}
+
+const NOTES = {
+  Duplicates: ['info', 'Skipped a duplicate message'],
+  DuplicatesThatDiffer: [
+    'warn',
+    'Skipped a message that has the same id as an earlier message but a different type or payload',
+  ],
+  Dropped: ['warn', 'Dropped a message whose type is not in messageTypes'],
+  HopLimit: ['error', 'Rejected a message that exceeded the hop limit'],
+} as const;
+
+const MAX_LINES_PER_KIND = 20;
+
+/**
+ * Reads one batch of records and reports on it. A sender chooses the types and the number of records, so neither
+ * may decide how many metric series or log lines there are.
+ */
+export class Batch {
+  readonly telemetry: Telemetry;
+  readonly #options: ReadOptions;
+  readonly #allowed: ReadonlySet<string> | undefined;
+  readonly #laneOfUnlisted: (messageType: string) => string;
+  readonly #logged = new Map<string, number>();
+
+  constructor(
+    options: ReadOptions & { readonly telemetry?: Telemetry | undefined },
+    laneOfUnlisted: (messageType: string) => string,
+  ) {
+    this.telemetry = options.telemetry ?? silent;
+    this.#options = options;
+    this.#allowed = options.messageTypes && new Set(options.messageTypes.map((type) => type.trim()));
+    this.#laneOfUnlisted = laneOfUnlisted;
+  }
+
+  /** The record's accepted messages, or the reason why it is unreadable. Never throws. */
+  read(record: SqsRecord): ReturnType<typeof mapRecord> {
+    const result = mapRecord(record, this.#options.mapping, this.#options);
+    if ('unreadable' in result) return result;
+    if (result.messages.length === 0) this.telemetry.count('Dropped', 1);
+    const messages = result.messages.filter((message) => {
+      // A stray space in the list must not drop a type for good.
+      const allowed = this.#allowed?.has(message.messageType.trim()) ?? true;
+      if (!allowed) this.note('Dropped', record, message);
+      return allowed;
+    });
+    if (this.#options.cloudEventIdentity !== 'id') return { messages };
+    return { messages: messages.map((message) => ({ ...message, externalId: message.id })) };
+  }
+
+  /** The metric dimension for a message. */
+  laneOf({ messageType }: ReadMessage): string {
+    return this.#allowed?.has(messageType) ? messageType : this.#laneOfUnlisted(messageType);
+  }
+
+  /** Counts and logs a message that will not run. */
+  note(metric: keyof typeof NOTES, record: SqsRecord, message: ReadMessage): void {
+    this.telemetry.count(metric, 1, this.laneOf(message));
+    const [level, text] = NOTES[metric];
+    this.#log(level, text, () => logFields(record, message));
+  }
+
+  noteUnreadable(record: SqsRecord, reason: string): void {
+    this.telemetry.count('Unreadable', 1, UNREADABLE_TYPE);
+    this.#log('error', 'A record could not be read', () => ({ sqsMessageId: record.messageId, reason }));
+  }
+
+  #log(level: keyof Logger, text: string, fields: () => Record<string, unknown>): void {
+    const lines = this.#logged.get(text) ?? 0;
+    this.#logged.set(text, lines + 1);
+    if (lines < MAX_LINES_PER_KIND) this.telemetry.logger[level](text, fields());
+    if (lines === MAX_LINES_PER_KIND)
+      this.telemetry.logger[level](`${text}. Further occurrences in this batch are counted but not logged`);
+  }
+}
+
+/** Describes messages from a queue for a span. */
+export function queueSubject(
+  record: SqsRecord | undefined,
+  consumer: string,
+  messages: readonly ReadMessage[],
+): Subject {
+  const destination = String(record?.eventSourceARN).split(':')[5];
+  return { system: 'aws_sqs', destination, consumer, messages };
+}
+
+/** Names a message in a log line. The id is cut, because a CloudEvent's may have any length. */
+export function logFields(record: SqsRecord, { id, messageType }: ReadMessage): Record<string, string> {
+  return { sqsMessageId: record.messageId, messageId: storable(id, columns.externalMessageId), messageType };
+}

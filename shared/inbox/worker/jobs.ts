@@ -1,0 +1,61 @@
+import { hopsOf } from '../../message/hops.ts';
+import { keyOf, needsOwnTransaction } from '../store/keys.ts';
+import type { ClaimedInboxMessage } from '../store/store.ts';
+
+/** The messages of one transaction, in order. Never empty. */
+export type Job = readonly [ClaimedInboxMessage, ...ClaimedInboxMessage[]];
+
+/**
+ * Packs a claim's messages into transactions of up to `size`. The messages of a key stay together. One that has failed
+ * before gets its own, so that it does not undo the work of others again.
+ */
+export function pack(messages: readonly ClaimedInboxMessage[], size: number): Job[] {
+  if (size === 1) return messages.map((message) => [message]);
+  const single: Job[] = [];
+  const shared: ClaimedInboxMessage[][] = [];
+  for (const ofKey of Map.groupBy(messages, (message) => keyOf(message) ?? message).values()) {
+    const [head] = ofKey;
+    if (head && ofKey.length === 1 && needsOwnTransaction(head)) single.push([head]);
+    else {
+      const roomy = shared.find((job) => job.length + ofKey.length <= size);
+      if (roomy) roomy.push(...ofKey);
+      else shared.push(ofKey);
+    }
+  }
+  // A single one may hang, and can only be blamed for that if it starts first.
+  return [...single, ...shared.filter(isJob)];
+}
+
+/** Hop counts below this may share a transaction. It is also the most that batches can add to a chain's count. */
+const SHARED_HOPS = 16;
+
+/**
+ * Cuts a job where a high hop count begins or ends. What a transaction adds inherits its highest count, so one looping
+ * message would otherwise make its neighbours' messages fail as loops too.
+ */
+export function cutByHops(job: Job): Job[] {
+  const levels = job.map(({ headers }) => Math.max(hopsOf(headers), SHARED_HOPS - 1));
+  const starts = [...levels.keys()].filter((at) => levels[at] !== levels[at - 1]);
+  return starts.map((start, n) => job.slice(start, starts[n + 1])).filter(isJob);
+}
+
+/** The two halves of a job that has several messages. */
+export function halve(job: Job): Job[] {
+  const middle = Math.ceil(job.length / 2);
+  return [job.slice(0, middle), job.slice(middle)].filter(isJob);
+}
+
+/** Takes the messages that share a key with `failed` out of later jobs. They must not pass it. */
+export function withoutKeysOf(
+  failed: Job,
+  later: readonly Job[],
+): { readonly jobs: Job[]; readonly behind: ClaimedInboxMessage[] } {
+  const keys = new Set(failed.flatMap((message) => keyOf(message) ?? []));
+  const isBehind = (message: ClaimedInboxMessage): boolean => keys.has(keyOf(message) ?? '');
+  const jobs = later.map((job) => job.filter((message) => !isBehind(message))).filter(isJob);
+  return { jobs, behind: later.flat().filter(isBehind) };
+}
+
+function isJob(messages: ClaimedInboxMessage[]): messages is [ClaimedInboxMessage, ...ClaimedInboxMessage[]] {
+  return messages.length > 0;
+}

@@ -1,0 +1,131 @@
+import { randomUUID } from 'node:crypto';
+import { Deadline } from '../../../core/deadline.ts';
+import type {
+  ClaimedInboxMessage,
+  ClaimRequest,
+  ClaimResult,
+  FullInboxStore,
+  InboxLane,
+  Rate,
+} from '../../store/store.ts';
+import { StartLog } from './start-log.ts';
+
+type Store = Pick<FullInboxStore, 'claim' | 'readStarts' | 'swapStarts'>;
+
+/** How long a reservation may be used. If its worker dies, it counts for a window after that. */
+export const RESERVE_MS = 5_000;
+/** Each lost swap means that another worker made progress, so this one may give up for now. */
+const SWAP_TRIES = 10;
+
+/**
+ * One run's share of a type's `rate`. It reserves starts before a claim, and then replaces the reservation with the
+ * times at which the handler was really called. What it did not use is free again at once.
+ */
+export class Allowance {
+  /** The limit that the last claim got. */
+  granted = 0;
+  /** After a claim that got no start: how long until one may be free. */
+  waitMs = 0;
+  readonly #store: Store;
+  readonly #lane: InboxLane;
+  readonly #rate: Rate;
+  readonly #owner = randomUUID();
+  /** Claimed messages that may still start. */
+  readonly #unstarted = new Set<ClaimedInboxMessage>();
+  /** Starts that the log does not have yet, by `performance.now()`. */
+  readonly #unsaved: number[] = [];
+  /** The limit of the claim that is under way. */
+  #claiming = 0;
+  /** What is left of the reservation. Undefined until the log has been written once. */
+  #reserved: { count: number; readonly until: Deadline } | undefined;
+  #syncs: Promise<unknown> = Promise.resolve();
+
+  constructor(store: Store, lane: InboxLane, rate: Rate) {
+    this.#store = store;
+    this.#lane = lane;
+    this.#rate = rate;
+  }
+
+  /** Claims as many of the requested messages as may start now. Undefined if none may. */
+  async claim({ limit, ...request }: ClaimRequest): Promise<ClaimResult | undefined> {
+    try {
+      this.#claiming = limit;
+      await this.#sync();
+      this.granted = Math.max(0, Math.min(limit, this.#left() - this.#unstarted.size));
+      this.#claiming = this.granted;
+      const result =
+        this.#claiming > 0 ? await this.#store.claim({ ...request, limit: this.#claiming }) : undefined;
+      for (const message of result?.messages ?? []) this.#unstarted.add(message);
+      return result;
+    } finally {
+      this.#claiming = 0;
+      this.#tidy();
+    }
+  }
+
+  /**
+   * Call it right before the handler. A message counts once per claim. Resolves to false if its reservation ran out
+   * and could not be renewed.
+   */
+  async start(messages: readonly ClaimedInboxMessage[]): Promise<boolean> {
+    const fresh = messages.filter((message) => this.#unstarted.has(message));
+    if (this.#left() < fresh.length) await this.#sync().catch(() => undefined);
+    if (this.#left() < fresh.length) return false;
+    if (this.#reserved) this.#reserved.count -= fresh.length;
+    this.#unsaved.push(...fresh.map(() => performance.now()));
+    this.forget(fresh);
+    return true;
+  }
+
+  /** Call it for messages that will not start any more. */
+  forget(messages: readonly ClaimedInboxMessage[]): void {
+    const known = messages.filter((message) => this.#unstarted.delete(message));
+    if (known.length > 0 && this.#unstarted.size === 0) this.#tidy();
+  }
+
+  /** Resolves once the log has everything so far. Never rejects. */
+  async saved(): Promise<void> {
+    await this.#syncs;
+  }
+
+  #left(): number {
+    return this.#reserved && this.#reserved.until.remainingMs() > 0 ? this.#reserved.count : 0;
+  }
+
+  /** If this write fails, the reservation still covers the starts. */
+  #tidy(): void {
+    const needed = () => this.#unsaved.length > 0 || this.#left() > this.#unstarted.size + this.#claiming;
+    this.#syncs = this.#syncs.then(() => (needed() ? this.#exchange() : undefined)).catch(() => undefined);
+  }
+
+  #sync(): Promise<void> {
+    const sync = this.#syncs.then(() => this.#exchange());
+    this.#syncs = sync.catch(() => undefined);
+    return sync;
+  }
+
+  /** Saves the starts so far, and reserves one for each message that is claimed or about to be. */
+  async #exchange(): Promise<void> {
+    for (let tries = 0; tries < SWAP_TRIES; tries++) {
+      // The database reads its clock later than this. So a start is never dated early, and our reservation ends first.
+      const [asked, until] = [performance.now(), Deadline.in(RESERVE_MS)];
+      const stored = await this.#store.readStarts(this.#lane);
+      const log = new StartLog(stored, this.#rate);
+      const saving = this.#unsaved.length;
+      for (const at of this.#unsaved) log.record(stored.nowMs + at - asked);
+      const count = log.reserve(this.#owner, this.#unstarted.size + this.#claiming, RESERVE_MS);
+      this.waitMs = log.waitMs();
+      // The first write is never skipped: it shows that the type has a handler, and with which rate.
+      if (count === 0 && saving === 0 && this.#reserved?.count === 0) return;
+      if (!(await this.#store.swapStarts(this.#lane, stored.log, log.text()))) continue;
+      this.#unsaved.splice(0, saving);
+      this.#reserved = { count: Math.max(0, count - this.#unsaved.length), until };
+      return;
+    }
+  }
+}
+
+/** Seconds until the type's rate lets a message start. */
+export async function secondsToNextStart(store: Store, lane: InboxLane, rate: Rate): Promise<number> {
+  return new StartLog(await store.readStarts(lane), rate).waitMs() / 1000;
+}

@@ -1,0 +1,90 @@
+import * as v from 'valibot';
+import { parseObject } from '../../../message/envelope/json.ts';
+import type { Rate, StoredStarts } from '../../store/store.ts';
+
+/** Starts that count from `at`, in milliseconds by the database's clock. With an owner, they are only reserved. */
+type Entry = readonly [at: number, count: number, owner: string];
+
+const stored = v.object({
+  max: v.number(),
+  perSeconds: v.number(),
+  entries: v.array(v.tuple([v.number(), v.number(), v.string()])),
+});
+
+/** Starts within the same fiftieth of a window share an entry. That bounds the log, and costs at most 2 % of the rate. */
+const SLICES = 50;
+
+/**
+ * The starts of one type in the last window, as all its workers share them. A token bucket would be smaller, but lets
+ * twice the limit through in one window.
+ *
+ * A reservation counts from the last moment at which it may be used. So the limit holds if its owner dies, and an owner
+ * that lives replaces it with the real starts.
+ */
+export class StartLog {
+  readonly rate: Rate;
+  readonly #nowMs: number;
+  #entries: Entry[];
+
+  constructor({ log, nowMs }: StoredStarts, rate: Rate) {
+    this.rate = rate;
+    this.#nowMs = nowMs;
+    this.#entries = (parse(log)?.entries ?? []).filter(([at]) => at + this.#windowMs > nowMs);
+  }
+
+  /** The log under the rate of the worker that wrote it. Undefined if the type has no limit. */
+  static asWritten(starts: StoredStarts): StartLog | undefined {
+    const found = parse(starts.log);
+    return found && new StartLog(starts, { max: found.max, perSeconds: found.perSeconds });
+  }
+
+  /** Starts and reservations in the last window. */
+  get used(): number {
+    return this.#entries.reduce((sum, [, count]) => sum + count, 0);
+  }
+
+  get #windowMs(): number {
+    return this.rate.perSeconds * 1000;
+  }
+
+  /** Adds one start. */
+  record(at: number): void {
+    const slice = (ms: number) => Math.floor((ms * SLICES) / this.#windowMs);
+    const index = this.#entries.findIndex(([other, , owner]) => !owner && slice(other) === slice(at));
+    const [[other, earlier] = [at, 0]] = index < 0 ? [] : this.#entries.splice(index, 1);
+    this.#entries.push([Math.max(other, Math.ceil(at)), earlier + 1, '']);
+  }
+
+  /** Replaces the owner's reservation. Returns its new size, which is `wanted` or what is free. */
+  reserve(owner: string, wanted: number, forMs: number): number {
+    this.#entries = this.#entries.filter((entry) => entry[2] !== owner);
+    const count = Math.max(0, Math.min(wanted, this.rate.max - this.used));
+    if (count > 0) this.#entries.push([Math.ceil(this.#nowMs + forMs), count, owner]);
+    return count;
+  }
+
+  /** Milliseconds until a start may be free, if the reservations are used right now. */
+  waitMs(): number {
+    let { used } = this;
+    let freeAt = this.#nowMs;
+    for (const [at, count] of this.#entries.toSorted(([a], [b]) => a - b)) {
+      if (used < this.rate.max) break;
+      used -= count;
+      freeAt = Math.min(at, this.#nowMs) + this.#windowMs;
+    }
+    return freeAt - this.#nowMs;
+  }
+
+  /** The text to store. `agedMs` moves every entry into the past, for tests that cannot wait. */
+  text(agedMs = 0): string {
+    const { max, perSeconds } = this.rate;
+    const entries = this.#entries.map(([at, ...rest]) => [at - agedMs, ...rest]);
+    return JSON.stringify({ max, perSeconds, entries });
+  }
+}
+
+/** A log that cannot be read starts again, or it would stop its type for good. */
+function parse(log: string | null) {
+  const { success, output } = v.safeParse(stored, parseObject(log ?? ''));
+  return success ? output : undefined;
+}

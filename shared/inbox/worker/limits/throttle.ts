@@ -1,0 +1,81 @@
+import { Deadline } from '../../../core/deadline.ts';
+import { errorText } from '../../../core/error-text.ts';
+import type { Telemetry } from '../../../core/telemetry.ts';
+import type { HandlerFailure } from '../../attempt/classify.ts';
+import { keyOf } from '../../store/keys.ts';
+import type { FailedHandling, FullInboxStore, InboxLane } from '../../store/store.ts';
+import type { Job } from '../jobs.ts';
+
+interface ThrottleOptions extends InboxLane {
+  readonly store: Pick<FullInboxStore, 'throttle' | 'secondsToNextDue'>;
+  readonly telemetry: Telemetry;
+}
+
+/** The least time that others get. It has to cover a late wake and a cold start. */
+export const STEP_ASIDE_SECONDS = 5;
+
+/**
+ * Holds a type whose handler threw `Throttled`.
+ *
+ * The message is first in line when the hold ends, so one that is always throttled would starve the others. From its
+ * second throttle in a row it therefore steps aside for those that wait, each time for one more hold.
+ */
+export class Throttle {
+  readonly #options: ThrottleOptions;
+  #until: Deadline | undefined;
+
+  constructor(options: ThrottleOptions) {
+    this.#options = options;
+  }
+
+  /** True during a hold that this run started. */
+  get held(): boolean {
+    return this.#until !== undefined && this.#until.remainingMs() > 0;
+  }
+
+  /**
+   * Starts the hold, and returns what to write for the job's messages. Those behind another of their key need only a
+   * release. Never rejects.
+   * @param othersClaimed the run has messages of the type that have not started
+   */
+  async hold(
+    job: Job,
+    { reason, stack, retryAfterSeconds: seconds = 1 }: HandlerFailure,
+    othersClaimed: boolean,
+  ): Promise<FailedHandling[]> {
+    if (seconds * 1000 > (this.#until?.remainingMs() ?? 0)) this.#until = Deadline.in(seconds * 1000);
+    const again = job.some(({ throttles }) => throttles);
+    // Asked first, because a hold hides what is due.
+    const othersWait = again && (othersClaimed || (await this.#othersDue()));
+    const stored = await this.#store(seconds, reason);
+    const heads = [...Map.groupBy(job, (message) => keyOf(message) ?? message).values()].flatMap(
+      ([head]) => head ?? [],
+    );
+    return heads.map((message) => {
+      const { throttles: earlier = 0 } = message;
+      const aside = othersWait ? earlier * Math.max(seconds, STEP_ASIDE_SECONDS) : 0;
+      // With no wait of its own, it goes on as soon as an operator ends the hold.
+      const retryInSeconds = stored && aside === 0 ? 0 : seconds + aside;
+      const throttles = othersWait || job.length > 1 ? earlier + 1 : Math.max(earlier, 1);
+      return { message, reason, stack, retryInSeconds, throttles, refund: true };
+    });
+  }
+
+  async #othersDue(): Promise<boolean> {
+    const { store, consumer, messageType } = this.#options;
+    return (await store.secondsToNextDue({ consumer, messageType }).catch(() => undefined)) === 0;
+  }
+
+  async #store(seconds: number, reason: string): Promise<boolean> {
+    const { store, consumer, messageType, telemetry } = this.#options;
+    try {
+      await store.throttle({ consumer, messageType }, { seconds, reason });
+      telemetry.logger.info('The message type is throttled', { messageType, seconds, reason });
+      return true;
+    } catch (error) {
+      const fields = { messageType, reason: errorText(error) };
+      telemetry.logger.warn('Could not hold a throttled type, so only its message waits', fields);
+      return false;
+    }
+  }
+}

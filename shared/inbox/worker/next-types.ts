@@ -1,0 +1,48 @@
+import { errorText } from '../../core/error-text.ts';
+import type { Telemetry } from '../../core/telemetry.ts';
+
+/**
+ * Wakes other functions' types that became due in a key. Each type is woken on its first mention since the last
+ * flush, and again at the next flush if it was mentioned again. The sweep covers a wake that fails.
+ */
+export class NextTypes {
+  readonly #wake: ((messageTypes: readonly string[]) => Promise<void>) | undefined;
+  readonly #telemetry: Telemetry;
+  readonly #woken = new Set<string>();
+  readonly #again = new Set<string>();
+  readonly #running = new Set<Promise<void>>();
+
+  constructor(telemetry: Telemetry, wake: ((messageTypes: readonly string[]) => Promise<void>) | undefined) {
+    this.#telemetry = telemetry;
+    this.#wake = wake;
+  }
+
+  add(types: readonly string[]): void {
+    const distinct = [...new Set(types)];
+    for (const type of distinct) if (this.#woken.has(type)) this.#again.add(type);
+    this.#send(distinct.filter((type) => !this.#woken.has(type)));
+    for (const type of distinct) this.#woken.add(type);
+  }
+
+  /** Call it with each claim and each poll, and at the end of the run. */
+  flush(): void {
+    this.#send([...this.#again]);
+    this.#again.clear();
+    this.#woken.clear();
+  }
+
+  async sent(): Promise<void> {
+    await Promise.all(this.#running);
+  }
+
+  #send(types: readonly string[]): void {
+    if (types.length === 0 || this.#wake === undefined) return;
+    const sending = this.#wake(types).catch((error: unknown) => {
+      this.#telemetry.logger.debug('A wake could not be sent. The next sweep will pick up the messages', {
+        reason: errorText(error),
+      });
+    });
+    this.#running.add(sending);
+    sending.finally(() => this.#running.delete(sending));
+  }
+}

@@ -1,0 +1,100 @@
+import { type Backoff, completeBackoff, retryBackoff } from '../../core/backoff.ts';
+import type { Deadline } from '../../core/deadline.ts';
+import { defaults } from '../../core/defaults.ts';
+import { silent, type Telemetry } from '../../core/telemetry.ts';
+import type { Message } from '../../message/message.ts';
+import type { OnFailedKey } from '../../outbox/store/store.ts';
+import type { Callback, Handling } from '../attempt/call.ts';
+import type { ClassifyOptions } from '../attempt/classify.ts';
+import type { FullInboxStore, Rate } from '../store/store.ts';
+import type { Remembered } from './pace.ts';
+import type { KeepLeased } from './renewal.ts';
+
+/** What `onFailed` learns besides the message. */
+export interface Ending {
+  /** Why the last attempt failed. */
+  readonly reason: string;
+  /** True if the payload is what the handler gets: the output of its schema. Otherwise it is plain JSON, or text. */
+  readonly valid: boolean;
+}
+
+/** How a type's messages are claimed and retried. */
+export interface HandlingPolicy extends ClassifyOptions {
+  /** The most messages in one claim. A claim takes fewer if they would not all start within 10 s. @default 50 */
+  readonly batchSize?: number | undefined;
+  /** Messages handled at once, each in its own transaction. The pool has one more connection. @default 4 */
+  readonly parallelism?: number | undefined;
+  /**
+   * Retries after the first attempt. A message that lost its lease always gets one more try, alone, because another
+   * message may have killed the function. @default the row's own value, which ingest sets to 5
+   */
+  readonly maxRetries?: number | undefined;
+  /** The waits between attempts. @default 5 s, doubling up to 5 min */
+  readonly retry?: Partial<Backoff> | undefined;
+  /** No window of `perSeconds` holds more than `max` starts of the type, on all instances together. @default no limit */
+  readonly rate?: Rate | undefined;
+  /** Whether later messages of a key wait behind a Failed one. It also applies to those already Failed. @default 'block' */
+  readonly onFailedKey?: OnFailedKey | undefined;
+  /**
+   * What to do when the handler was killed, frozen or out of time, so its effects outside the database are unknown.
+   * `retry` runs it again. `fail` marks the message Failed, along with those that were running beside it.
+   * @default 'retry'
+   */
+  readonly onLeaseLost?: 'retry' | 'fail' | undefined;
+}
+
+/** How one type is handled: message by message, or with up to `batchSize` messages in one transaction. */
+export type HandleOptions<Payload, Tx, Outbox> = TypeOptions<Payload, Tx, Outbox> &
+  (
+    | ({ readonly batched?: undefined } & Callback<Message<Payload>, Tx, Outbox>)
+    | ({ readonly batched: true } & Callback<Message<Payload>[], Tx, Outbox>)
+  );
+
+interface TypeOptions<Payload, Tx, Outbox>
+  extends Omit<Handling<Payload, Tx, Outbox>, 'handler'>,
+    HandlingPolicy {
+  readonly store: FullInboxStore<Tx>;
+  readonly messageType: string;
+  readonly consumer?: string;
+  /** Makes the callback that runs in the transaction that marks a message Failed. */
+  readonly onFailed?: ((ending: Ending) => Callback<Message, Tx, Outbox>) | undefined;
+  /** The most payload bytes in one claim. */
+  readonly maxBytes?: number;
+  /** A message's lease. Without `keepLeased`, it also limits its handler's time. */
+  readonly leaseMs?: number;
+  readonly keepLeased?: KeepLeased;
+  /** Pass the same object to each run. */
+  readonly remembered?: Remembered | undefined;
+  /** The end of the invocation. */
+  readonly deadline: Deadline;
+  /** Time reserved before the deadline and the end of a lease, for writing outcomes. */
+  readonly marginMs?: number;
+  /** Signals shutdown. No further message starts, and running ones have `drainMs` to finish. */
+  readonly signal?: AbortSignal;
+  readonly drainMs?: number;
+  readonly telemetry?: Telemetry;
+  /** Wakes other functions' types that became due in a key. Best effort. */
+  readonly wake?: (messageTypes: readonly string[]) => Promise<void>;
+}
+
+/** Options with their defaults filled in. */
+export type HandleSettings<Payload, Tx, Outbox> = ReturnType<typeof withDefaults<Payload, Tx, Outbox>>;
+
+/** Fills in the defaults. */
+export function withDefaults<Payload, Tx, Outbox>(options: HandleOptions<Payload, Tx, Outbox>) {
+  return {
+    consumer: '',
+    maxBytes: defaults.claimBytes,
+    leaseMs: defaults.messageLeaseSeconds * 1000,
+    marginMs: 1_500,
+    drainMs: defaults.drainSeconds * 1000,
+    signal: new AbortController().signal as AbortSignal,
+    telemetry: silent,
+    ...options,
+    batchSize: options.batchSize ?? defaults.batchSize,
+    parallelism: options.parallelism ?? defaults.parallelism,
+    retry: completeBackoff(retryBackoff, options.retry),
+    onFailedKey: options.onFailedKey ?? 'block',
+    hasOnFailed: options.onFailed !== undefined,
+  };
+}

@@ -1,0 +1,84 @@
+import { backoffSeconds, breakerBackoff } from '../../core/backoff.ts';
+import type { Telemetry } from '../../core/telemetry.ts';
+import type { ClaimedInboxMessage, ClaimResult, FullInboxStore, InboxLane } from '../store/store.ts';
+
+interface WatchOptions extends InboxLane {
+  readonly store: Pick<FullInboxStore, 'markUnavailable' | 'markAvailable'>;
+  readonly telemetry: Telemetry;
+}
+
+/**
+ * Tells an outage of a service that a handler calls from a message that the service cannot take.
+ *
+ * `Unavailable` refunds the attempt and makes the type unavailable. Claims then return nothing but a single probe
+ * message, at growing intervals. Any outcome of a probe other than `Unavailable` makes the type available again.
+ *
+ * A message is to blame if it gets `Unavailable` twice in a row, and another message both started and succeeded in
+ * between. One outage can't cause that. The attempt then counts like any other failure, and the type stays available.
+ */
+export class OutageWatch {
+  /** How many outages have begun. Messages that were claimed before the latest one neither start nor report another. */
+  outages = 0;
+  /** An outage has begun, but is not stored yet. */
+  unsaved = false;
+  readonly #options: WatchOptions;
+  /** When each message last got `Unavailable`, by row id. This and the other times are by `performance.now()`. */
+  readonly #failedAt = new Map<string, number>();
+  /** When the latest successful attempt began. */
+  #successBegan = Number.NEGATIVE_INFINITY;
+  /** When the last claim was made, if it was a probe. */
+  #probedAt: number | undefined;
+
+  constructor(options: WatchOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Call it with every claim. Nothing else is claimed during an outage, so an `Unavailable` that the first claim after
+   * a probe reports came before that probe. At other times, another worker may have seen it a moment ago.
+   */
+  noteClaim({ messages, probe }: ClaimResult): void {
+    for (const { rowId, wasUnavailable } of messages)
+      if (wasUnavailable && this.#probedAt !== undefined) this.#failedAt.set(rowId, this.#probedAt);
+    this.#probedAt = probe && performance.now();
+  }
+
+  noteSuccess(began: number): void {
+    this.#successBegan = Math.max(this.#successBegan, began);
+  }
+
+  /** Records an `Unavailable`, and returns true if the message is to blame. */
+  blames({ rowId, wasUnavailable }: ClaimedInboxMessage, isProbe: boolean): boolean {
+    const othersPass =
+      !isProbe && this.#successBegan >= (this.#failedAt.get(rowId) ?? Number.POSITIVE_INFINITY);
+    this.#failedAt.set(rowId, performance.now());
+    return wasUnavailable === true && othersPass;
+  }
+
+  begin(): void {
+    this.outages++;
+    this.unsaved = true;
+  }
+
+  /** Stores what a claim's messages showed: an outage if there is a `reason`, or else that a probe has passed. */
+  async save(probe: ClaimResult['probe'], reason: string | undefined): Promise<void> {
+    const { store, consumer, messageType, telemetry } = this.#options;
+    if (reason !== undefined) {
+      const failures = (probe?.failures ?? 0) + 1;
+      // If others just passed, probe immediately: one bad message should not stall a busy type.
+      const retryInSeconds =
+        !probe && Number.isFinite(this.#successBegan) ? 0 : backoffSeconds(failures, breakerBackoff);
+      await store.markUnavailable({ consumer, messageType }, { failures, reason, retryInSeconds });
+      this.unsaved = false;
+      if (!probe) telemetry.count('BecameUnavailable', 1, messageType);
+      telemetry.logger.warn('The message type is unavailable until a probe succeeds', {
+        messageType,
+        reason,
+        retryInSeconds,
+      });
+    } else if (probe) {
+      await store.markAvailable({ consumer, messageType });
+      telemetry.logger.info('The message type is available again', { messageType });
+    }
+  }
+}

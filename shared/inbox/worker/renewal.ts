@@ -1,0 +1,73 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Instant, instant, since } from '../../core/deadline.ts';
+import { defaults } from '../../core/defaults.ts';
+import { errorText } from '../../core/error-text.ts';
+import type { Logger } from '../../core/telemetry.ts';
+import type { ClaimedInboxMessage, FullInboxStore } from '../store/store.ts';
+
+/** A signal that is aborted once one of the messages' leases is gone. Ask for it just before they start. */
+export type LeaseLost = (messages: readonly ClaimedInboxMessage[]) => AbortSignal;
+
+/**
+ * Renews the messages' leases while `work` runs.
+ * @param asked when the claim was sent. The leases may have begun then, however late the answer came.
+ */
+export type KeepLeased = (
+  messages: readonly ClaimedInboxMessage[],
+  asked: Instant,
+  work: (leaseLost: LeaseLost) => Promise<void>,
+) => Promise<void>;
+
+/**
+ * Handling options for a run that can outlast its leases. If no renewal succeeds for half a lease, the run shuts down and
+ * drains for a quarter more. So a handler is cancelled before another worker can claim its message. A lease that is
+ * gone all the same, after a freeze or a failover, cancels its handler at once.
+ */
+export function renewedLeases(
+  store: Pick<FullInboxStore, 'renew'>,
+  leaseMs: number,
+  shutdown: AbortSignal,
+  logger: Logger,
+) {
+  const expiring = new AbortController();
+
+  const keepLeased: KeepLeased = async (messages, asked, work) => {
+    const leases = new Map(messages.map(({ rowId }) => [rowId, new AbortController()]));
+    const done = new AbortController();
+    let renewed = asked;
+    let timer: NodeJS.Timeout | undefined;
+
+    function checkAge(): void {
+      const ageMs = since(renewed);
+      clearTimeout(timer);
+      if (ageMs < leaseMs / 2) timer = setTimeout(checkAge, leaseMs / 2 - ageMs);
+      else expiring.abort(new Error('The lease could not be renewed'));
+      if (ageMs >= leaseMs * 0.75) for (const lease of leases.values()) lease.abort();
+    }
+
+    async function renewUntilDone(): Promise<void> {
+      while (await sleep(leaseMs / 8, true, { signal: done.signal }).catch(() => false)) {
+        const began = instant();
+        try {
+          for (const rowId of (await store.renew(messages, leaseMs)) ?? []) leases.get(rowId)?.abort();
+          renewed = began;
+        } catch (error) {
+          logger.warn('A lease renewal failed', { reason: errorText(error) });
+        }
+      }
+    }
+
+    const leaseLost: LeaseLost = (some) => {
+      checkAge();
+      return AbortSignal.any(some.map(({ rowId }) => leases.get(rowId)?.signal ?? AbortSignal.abort()));
+    };
+    checkAge();
+    const working = work(leaseLost).finally(() => {
+      clearTimeout(timer);
+      done.abort();
+    });
+    await Promise.all([renewUntilDone(), working]);
+  };
+  const drainMs = Math.min(defaults.drainSeconds * 1000, leaseMs / 4);
+  return { leaseMs, keepLeased, drainMs, signal: AbortSignal.any([shutdown, expiring.signal]) };
+}

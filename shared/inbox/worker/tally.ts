@@ -1,0 +1,75 @@
+import type { MetricName, Telemetry } from '../../core/telemetry.ts';
+import { senderIdOf } from '../../message/envelope/names.ts';
+import { identityFields } from '../attempt/call.ts';
+import { nextStep } from '../store/settle.ts';
+import type { ClaimedInboxMessage, FailedHandling, FailurePolicy } from '../store/store.ts';
+import type { Job } from './jobs.ts';
+
+const METRICS = {
+  claimed: 'Claimed',
+  handled: 'Handled',
+  retried: 'Retried',
+  failed: 'Failed',
+  released: 'Released',
+  lost: 'LostLeases',
+} as const satisfies Record<string, MetricName>;
+
+/** Messages by outcome. `failed` ended in Failed. `lost` lost their lease, so nothing was written. */
+export type Counts = Record<keyof typeof METRICS, number>;
+
+/** Reports each outcome of a run: in its counts, as a metric and in the log. */
+export class Tally {
+  readonly counts: Counts = { claimed: 0, handled: 0, retried: 0, failed: 0, released: 0, lost: 0 };
+  readonly #telemetry: Telemetry;
+
+  constructor(telemetry: Telemetry) {
+    this.#telemetry = telemetry;
+  }
+
+  add(outcome: keyof Counts, { messageType }: { readonly messageType: string }, count = 1): void {
+    this.counts[outcome] += count;
+    if (count > 0) this.#telemetry.count(METRICS[outcome], count, messageType);
+  }
+
+  lost(message: ClaimedInboxMessage, reason?: string): void {
+    this.add('lost', message);
+    this.#telemetry.logger.warn('The lease was lost, so this outcome was not recorded', {
+      ...about(message),
+      reason,
+    });
+  }
+
+  /** Reports a failure that is written. Each message that runs out of attempts logs `MessageFailed` once. */
+  failure(failure: FailedHandling, policy: FailurePolicy): void {
+    const { message, reason, stack, retryInSeconds, refund } = failure;
+    const { logger } = this.#telemetry;
+    const fields = { ...about(message), reason, stack };
+    const step = nextStep(failure, policy);
+    if (step === 'retry') {
+      this.add(refund ? 'released' : 'retried', message);
+      // A hold logs one line of its own.
+      if (!failure.throttles)
+        logger.warn('An attempt failed and will be retried', { ...fields, retryInSeconds });
+      return;
+    }
+    if (step === 'failed') this.add('failed', message);
+    if (message.ending)
+      logger.error('A message was marked as Failed, but its onFailed callback did not complete', {
+        event: 'OnFailedAbandoned',
+        ...fields,
+      });
+    else logger.error('A message failed and will not be retried', { event: 'MessageFailed', ...fields });
+  }
+}
+
+/** The log fields that identify a message. */
+export function about(message: ClaimedInboxMessage) {
+  return identityFields({ ...message, id: senderIdOf(message) }, message.rowId);
+}
+
+/** The log fields that identify the messages of one transaction. */
+export function aboutAll(job: Job): Record<string, unknown> {
+  const [first] = job;
+  if (job.length === 1) return about(first);
+  return { messageType: first.messageType, messages: job.length, firstRowId: first.rowId };
+}

@@ -1,0 +1,172 @@
+import type { StandardSchemaV1 } from '@standard-schema/spec';
+import { ConfigurationError } from '../../core/errors.ts';
+import { between, callable, defined, fields, flag, oneOf, whole } from '../../core/input.ts';
+import type { NumberOptions } from '../../inbox/attempt/payload.ts';
+import { refuseWrongResults } from '../../inbox/attempt/returned.ts';
+import type { Ending, HandlingPolicy } from '../../inbox/worker/options.ts';
+import type { Catalogue } from '../../message/catalogue.ts';
+import type { Message } from '../../message/message.ts';
+import { catalogue } from '../../message/schema.ts';
+import type { Settings } from '../settings/environment.ts';
+import { backoff, checkOptions, common, payloadRules } from '../settings/options.ts';
+import type { HandlerContextOf, HandlerOf } from '../transaction/bound-handler.ts';
+
+/** Options that a function sets for all its types, and that each type can override. */
+export interface TypePolicy<Tx, Messages extends Catalogue = Catalogue>
+  extends Omit<HandlingPolicy, 'parallelism'>,
+    NumberOptions {
+  /**
+   * Runs in the transaction that marks a message Failed, so its writes commit once per ending. It also runs if the
+   * handler was killed or the payload is invalid, which is why `payload` is `unknown`. After three failed tries the
+   * message is marked Failed without it.
+   */
+  readonly onFailed?: (
+    message: Message,
+    context: HandlerContextOf<Tx, NoInfer<Messages>> & Ending,
+  ) => unknown;
+  /**
+   * Locks each partition key until the transaction ends, so that a key's messages are published in commit order.
+   * @default false
+   */
+  readonly serializeKeys?: boolean;
+}
+
+/** Options of a handler function as a whole. */
+export interface InboxFunctionOptions<Tx = unknown, Messages extends Catalogue = Catalogue>
+  extends TypePolicy<Tx, Messages>,
+    Pick<HandlingPolicy, 'parallelism'> {
+  /** Your catalogue from `defineMessages`. It supplies each type's schema, and types `outbox.add`. */
+  readonly messages?: Messages;
+  /** The consumer's name. It must match the name on the inbox. @default `RELAYBOX_CONSUMER`, or the default consumer */
+  readonly consumer?: string;
+  /** Replaces the settings from the environment. */
+  readonly settings?: Settings;
+}
+
+/** How a type's payload is read. */
+export interface PayloadOptions<Payload> {
+  /** Any Standard Schema, such as one from zod, valibot or arktype. The handler gets its output. */
+  readonly schema?: StandardSchemaV1<unknown, Payload>;
+  /** Passes the payload as text, without parsing it. @default false */
+  readonly raw?: boolean;
+}
+
+/** Options of a function that handles one type. */
+export interface InboxHandlerOptions<
+  Payload,
+  Tx = unknown,
+  Messages extends Catalogue = Catalogue,
+  Type extends keyof Messages & string = keyof Messages & string,
+> extends InboxFunctionOptions<Tx, Messages>,
+    PayloadOptions<Payload> {
+  readonly messageType: Type;
+}
+
+/** One type of a function that handles several. */
+export interface TypeHandler<Payload, Tx> extends TypePolicy<Tx>, PayloadOptions<Payload> {
+  readonly handle: HandlerOf<Payload, Tx>;
+}
+
+/** Options of a function that handles one type in batches. */
+export interface InboxBatchHandlerOptions<
+  Payload,
+  Tx = unknown,
+  Messages extends Catalogue = Catalogue,
+  Type extends keyof Messages & string = keyof Messages & string,
+> extends Omit<InboxHandlerOptions<Payload, Tx, Messages, Type>, 'onLeaseLost'> {
+  /** The most messages in one transaction. A batch never waits to fill up. @default 50 */
+  readonly batchSize?: number | undefined;
+  /** Batches handled at once. The pool has one more connection. @default 4 */
+  readonly parallelism?: number | undefined;
+}
+
+/** One type of a function, including the function's options. */
+export type DefinedType<Tx> = Omit<TypeHandler<unknown, Tx>, 'handle'> &
+  Pick<InboxHandlerOptions<unknown>, 'messageType' | 'messages'> &
+  (
+    | { readonly batched?: undefined; readonly handle: HandlerOf<unknown, Tx> }
+    | {
+        readonly batched: true;
+        readonly handle: (messages: Message[], context: HandlerContextOf<Tx>) => unknown;
+      }
+  );
+
+/** `inboxBatchHandler` and either form of `inboxHandler`, in one shape. */
+export interface HandlerDefinition<Tx> {
+  /** For errors. */
+  readonly name: string;
+  readonly options: InboxFunctionOptions<Tx>;
+  readonly types: readonly DefinedType<Tx>[];
+}
+
+const policyRules = {
+  batchSize: common.batchSize,
+  maxRetries: common.maxRetries,
+  retry: backoff,
+  rate: fields({ max: whole(1, 1_000_000_000), perSeconds: between(0.01, 2_678_400) }),
+  onFailedKey: common.onFailedKey,
+  onLeaseLost: oneOf('retry', 'fail'),
+  onFailed: callable,
+  isUnavailable: callable,
+  keepQueryValues: flag,
+  largeIntegers: common.largeIntegers,
+  serializeKeys: flag,
+};
+const functionRules = {
+  ...policyRules,
+  messages: catalogue,
+  consumer: common.consumer,
+  parallelism: common.parallelism,
+};
+const typeRules = (messages: Catalogue | undefined) => ({
+  ...policyRules,
+  ...payloadRules(messages),
+  messageType: messages ? oneOf(...Object.keys(messages)) : common.messageType,
+});
+
+/** Checks the arguments of `inboxHandler`. Throws `ConfigurationError`. */
+export function readDefinition<Tx>(first: unknown, second: unknown): HandlerDefinition<Tx> {
+  if (typeof second === 'function' || 'messageType' in Object(first)) {
+    const options = checkOptions(
+      'inboxHandler',
+      first as InboxHandlerOptions<unknown, Tx>,
+      { ...functionRules, ...typeRules(Object(first).messages) },
+      ['messageType'],
+    );
+    checkOptions('inboxHandler', { handler: second }, { handler: callable }, ['handler']);
+    return {
+      name: 'inboxHandler',
+      options,
+      types: [{ ...options, handle: second as HandlerOf<unknown, Tx> }],
+    };
+  }
+  const options: InboxFunctionOptions<Tx> = checkOptions('inboxHandler', second ?? {}, functionRules);
+  const types = Object.entries<TypeHandler<unknown, Tx>>(Object(first)).map(([messageType, type]) => {
+    const name = `inboxHandler's type ${JSON.stringify(messageType)}`;
+    const own = checkOptions(
+      name,
+      { ...type, messageType },
+      { ...typeRules(options.messages), handle: callable },
+      ['handle'],
+    );
+    return { ...options, ...defined(own), handle: type.handle, messageType };
+  });
+  if (types.length === 0)
+    throw new ConfigurationError('Invalid options for inboxHandler: specify at least one message type');
+  return { name: 'inboxHandler', options, types };
+}
+
+/** Checks the arguments of `inboxBatchHandler`. Throws `ConfigurationError`. */
+export function readBatchDefinition<Tx>(given: unknown, handler: unknown): HandlerDefinition<Tx> {
+  const name = 'inboxBatchHandler';
+  // A failed batch runs again in halves, so it cannot promise to run at most once.
+  const rules = { ...functionRules, ...typeRules(Object(given).messages), onLeaseLost: oneOf('retry') };
+  const options = checkOptions(name, given as InboxBatchHandlerOptions<unknown, Tx>, rules, ['messageType']);
+  checkOptions(name, { handler }, { handler: callable }, ['handler']);
+  const handle = async (messages: Message[], context: HandlerContextOf<Tx>): Promise<unknown> => {
+    const returned = await (handler as typeof handle)(messages, context);
+    refuseWrongResults(returned);
+    return returned;
+  };
+  return { name, options, types: [{ ...options, batched: true, handle }] };
+}

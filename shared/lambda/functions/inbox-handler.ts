@@ -1,0 +1,207 @@
+import { DatabaseUnavailable } from '../../core/errors.ts';
+import type { MetricName } from '../../core/telemetry.ts';
+import { type HandleOptions, type HandlingReport, handleDue } from '../../inbox/worker/handle-due.ts';
+import { secondsToNextStart } from '../../inbox/worker/limits/allowance.ts';
+import type { Remembered } from '../../inbox/worker/pace.ts';
+import { renewedLeases } from '../../inbox/worker/renewal.ts';
+import type { Catalogue } from '../../message/catalogue.ts';
+import type { Message } from '../../message/message.ts';
+import { type Waker, wakeTypes } from '../../publish/waker.ts';
+import { once, parallelismOf, sharedConnections } from '../runtime/connections.ts';
+import type { InboxConnections, InboxEngine } from '../runtime/engine.ts';
+import { harnessOf } from '../runtime/harness.ts';
+import { type Invocation, type InvocationContext, invocation, startOnce } from '../runtime/invocation.ts';
+import { countZeros } from '../runtime/telemetry.ts';
+import { inboxWakers, relayWaker } from '../runtime/wake.ts';
+import {
+  type Acknowledged,
+  acknowledge,
+  readTrigger,
+  type Trigger,
+  wakeNext,
+} from '../runtime/wake-event.ts';
+import type { Settings } from '../settings/environment.ts';
+import { type BindOptions, boundHandler, type GivenHandler } from '../transaction/bound-handler.ts';
+import type { BoundOutbox } from '../transaction/bound-outbox.ts';
+import {
+  type DefinedType,
+  type HandlerDefinition,
+  type InboxFunctionOptions,
+  type InboxHandlerOptions,
+  readDefinition,
+  type TypeHandler,
+  type TypePolicy,
+} from './inbox-handler-options.ts';
+
+/** A handler function. It acknowledges wakes, and answers a sweep with a report. */
+export type InboxHandlerFunction = (
+  event: unknown,
+  context?: InvocationContext,
+) => Promise<HandlingReport | Acknowledged>;
+
+/** The forms of `inboxHandler`. */
+export interface InboxHandler<Tx> {
+  /** Several types of a catalogue in one function. */
+  <Messages extends Catalogue>(
+    types: NoInfer<{
+      readonly [Type in keyof Messages]?: TypePolicy<Tx, Messages> & {
+        readonly handle: GivenHandler<unknown, Tx, unknown, Messages, Type>;
+      };
+    }>,
+    options: InboxFunctionOptions<Tx, Messages> & { readonly messages: Messages },
+  ): InboxHandlerFunction;
+  /** Several types in one function. They share its slots and connections. */
+  <Payloads>(
+    types: { readonly [Type in keyof Payloads]: TypeHandler<Payloads[Type], Tx> },
+    options?: InboxFunctionOptions<Tx> & { readonly messages?: never },
+  ): InboxHandlerFunction;
+  /** One type. */
+  <
+    Payload = unknown,
+    Returned = unknown,
+    Messages extends Catalogue = Catalogue,
+    Type extends keyof Messages & string = keyof Messages & string,
+  >(
+    options: InboxHandlerOptions<Payload, Tx, Messages, Type>,
+    handler: GivenHandler<Payload, Tx, Returned, Messages, Type>,
+  ): InboxHandlerFunction;
+}
+
+/** What a function sets up at its first invocation. */
+interface Started<Tx> {
+  readonly engine: InboxEngine<Tx>;
+  readonly types: readonly (DefinedType<Tx> & { readonly remembered: Remembered })[];
+  readonly settings: Settings;
+  readonly connections: InboxConnections<Tx>;
+  readonly consumer: string;
+  readonly parallelism: number;
+}
+
+/** Every sweep writes these as zero, so that their alarms have data. */
+const WATCHED: readonly MetricName[] = ['Handled', 'Failed', 'LostLeases'];
+
+/** Binds `inboxHandler` to an engine. It checks its options immediately, and connects at the first event. */
+export function inboxHandlerFor<Tx>(engine: InboxEngine<Tx>): InboxHandler<Tx> {
+  return (first: unknown, second?: unknown) => handlerFunction(engine, readDefinition<Tx>(first, second));
+}
+
+/** The function that runs a definition's handlers. */
+export function handlerFunction<Tx>(
+  engine: InboxEngine<Tx>,
+  { name, options, types: given }: HandlerDefinition<Tx>,
+): InboxHandlerFunction {
+  const types = given.map((type) => ({ ...type, remembered: {} }));
+  const start = startOnce(engine, options, (settings) => {
+    const parallelism = parallelismOf(options, settings);
+    const connections = sharedConnections(engine, settings, { max: parallelism + 1 });
+    const consumer = options.consumer ?? settings.consumer;
+    const check = once(() => connections.check('handler'));
+    return { engine, types, settings, connections, consumer, parallelism, check };
+  });
+
+  return (event, context) =>
+    invocation(context, async (running) => {
+      const trigger = readTrigger(event, name);
+      const started = start(context);
+      harnessOf(context)?.identify?.({
+        kind: 'inboxHandler',
+        consumer: started.consumer,
+        messageTypes: types.map(({ messageType }) => messageType),
+      });
+      if (trigger.dueAt) {
+        await ownWaker(started, running)?.passOn(trigger.dueAt);
+        return acknowledge(trigger, name);
+      }
+      await started.check();
+      const report = await run(started, running, trigger);
+      return trigger.sweep ? report : acknowledge(trigger, name);
+    });
+}
+
+async function run<Tx>(started: Started<Tx>, running: Invocation, trigger: Trigger): Promise<HandlingReport> {
+  const { telemetry } = running;
+  const names = started.types.map(({ messageType }) => messageType);
+  const wakers = inboxWakers(started.settings, telemetry.logger);
+  if (trigger.sweep) countZeros(telemetry, WATCHED, names);
+  const report = await handleDue(...bindTypes(started, running, (types) => wakeTypes(wakers, types)));
+  const { workLeft, unavailable, limited = false } = report;
+  const progress = report.handled + report.retried + report.failed > 0;
+  const waker = ownWaker(started, running);
+  // A database that let nothing through is left to the sweep: a wake would only add to its load.
+  if (waker && (unavailable === undefined || progress)) {
+    const nextDueSeconds = workLeft ? 0 : await secondsToNextDue(started);
+    // Waiting for a rate or a hold is what the handler asked for, so it does not count as a wake without progress.
+    const waits = limited && (nextDueSeconds !== 0 || report.claimed > 0);
+    await wakeNext(
+      waker,
+      { progress: progress || waits, workLeft, nextDueSeconds },
+      trigger,
+      telemetry,
+      names[0],
+    );
+  }
+  if (unavailable !== undefined)
+    throw new DatabaseUnavailable(`Handling stopped because the database became unavailable: ${unavailable}`);
+  return report;
+}
+
+/** The waker of this function's queue, which all its types share. */
+function ownWaker<Tx>({ settings, types }: Started<Tx>, { telemetry }: Invocation): Waker | undefined {
+  const wakers = inboxWakers(settings, telemetry.logger);
+  return types.map(({ messageType }) => wakers.get(messageType)).find((found) => found !== undefined);
+}
+
+function bindTypes<Tx>(
+  { engine, types, settings, connections, consumer, parallelism }: Started<Tx>,
+  { deadline, signal, telemetry, onHost }: Invocation,
+  wake: (types: readonly string[]) => Promise<void>,
+): HandleOptions<unknown, Tx, BoundOutbox>[] {
+  const relay = relayWaker(settings, telemetry.logger);
+  const wakers = inboxWakers(settings, telemetry.logger);
+  const binding = { engine, connections, telemetry, wakers, consumer, wake: async () => relay?.wake() };
+  const { minimumSeconds, marginSeconds } = settings.messageLease;
+  // On Lambda a lease outlasts the invocation. A host's run can take hours, so it renews a short lease instead.
+  const leaseMs = Math.max(minimumSeconds * 1000, deadline.remainingMs() + marginSeconds * 1000);
+  const renews = onHost && leaseMs > minimumSeconds * 1000;
+  const shared = {
+    store: connections.inbox,
+    consumer,
+    parallelism,
+    leaseMs,
+    deadline,
+    signal,
+    telemetry,
+    wake,
+    ...(renews && renewedLeases(connections.inbox, minimumSeconds * 1000, signal, telemetry.logger)),
+  };
+  return types.map(({ onFailed, serializeKeys, ...type }) => {
+    const bind = <Input>(handler: BindOptions<Input, Tx>['handler']) =>
+      boundHandler({ ...binding, serializeKeys, messages: type.messages, handler });
+    return {
+      ...type,
+      ...shared,
+      ...(type.batched
+        ? { batched: true, ...bind(type.handle) }
+        : { batched: undefined, ...bind(type.handle) }),
+      onFailed:
+        onFailed &&
+        ((ending) => bind((message: Message, context) => onFailed(message, { ...context, ...ending }))),
+    };
+  });
+}
+
+async function secondsToNextDue<Tx>({
+  connections,
+  consumer,
+  types,
+}: Started<Tx>): Promise<number | undefined> {
+  let soonest = Infinity;
+  for (const { messageType, rate } of types) {
+    const lane = { consumer, messageType };
+    const due = await connections.inbox.secondsToNextDue(lane);
+    if (due === undefined) continue;
+    const free = rate ? await secondsToNextStart(connections.inbox, lane, rate) : 0;
+    soonest = Math.min(soonest, Math.max(due, free));
+  }
+  return soonest === Infinity ? undefined : soonest;
+}

@@ -1,0 +1,124 @@
+import { Deadline } from '../../core/deadline.ts';
+import { RelayboxError } from '../../core/errors.ts';
+import type { Logger } from '../../core/telemetry.ts';
+import type { AdminEngine } from '../../engines/common/admin.ts';
+import { laneLabel } from '../../operations/format.ts';
+import { type MaintainReport, maintain } from '../../operations/maintain.ts';
+import { type OperatorResponse, operate } from '../../operations/operate.ts';
+import type { Deployment, Operations } from '../../operations/port.ts';
+import { once, sharedAdmin } from '../runtime/connections.ts';
+import { isSweep, SWEEPS, wrongEvent } from '../runtime/event.ts';
+import { type InvocationContext, invocation } from '../runtime/invocation.ts';
+import { inboxWakers, relayWaker } from '../runtime/wake.ts';
+import { readSettings, type Settings } from '../settings/environment.ts';
+
+/** Options of a maintain function; everything else comes from its environment. */
+export interface MaintainFunctionOptions {
+  /** Replaces the settings from the environment. */
+  readonly settings?: Settings;
+}
+
+/** Answers an operator's request (an event with a `command`), or runs a maintenance cycle. */
+export type MaintainFunction = (
+  event: unknown,
+  context?: InvocationContext,
+) => Promise<MaintainReport | OperatorResponse>;
+
+/** Some parts of a maintenance cycle failed. Thrown after the other parts ran, to trigger the function's error alarm. */
+export class MaintenanceIncomplete extends RelayboxError {
+  readonly code = 'RELAYBOX_MAINTENANCE_INCOMPLETE';
+  readonly report: MaintainReport;
+
+  constructor(report: MaintainReport, failed: readonly (readonly [string, string])[]) {
+    super(`Maintenance is incomplete: ${failed.map(([part, reason]) => `${part} (${reason})`).join(', ')}`);
+    this.report = report;
+  }
+}
+
+/** One connection each for the work, the leases and a concurrent status. */
+const POOL = 3;
+const SQS_MAX_DAYS = 14;
+/** Time reserved for writing the metrics and the answer. */
+const EPILOGUE_MS = 1_000;
+
+/** Binds the maintain function to an engine. */
+export function maintainFor(engine: AdminEngine): (options?: MaintainFunctionOptions) => MaintainFunction {
+  return (options = {}) => {
+    let warned = false;
+    const start = once(async () => {
+      const settings = options.settings ?? readSettings();
+      const admin = sharedAdmin(engine, settings, { max: POOL });
+      return { settings, admin };
+    });
+
+    return (event, context) =>
+      invocation(context, async ({ deadline, telemetry }) => {
+        const { settings, admin } = await start();
+        // Requests skip the schema check, so that `doctor` can report what is missing.
+        if (isRequest(event)) return await decide(admin.operations, event, settings, telemetry.logger);
+        if (!isSweep(event))
+          throw wrongEvent(event, 'The maintain function', `a request with a "command" field, or ${SWEEPS}`);
+        // Every cycle checks: under a new row-level policy, a warm function would report zeros and keep the alarms quiet.
+        await admin.check();
+        const { inboxDays, receiptsDays } = settings.retention;
+        if (Math.min(inboxDays, receiptsDays) < SQS_MAX_DAYS && !warned) {
+          warned = true;
+          telemetry.logger.warn(
+            "SQS can keep a message for 14 days, but Relaybox's retention period is shorter. A message that is redelivered late could be handled twice",
+            { inboxDays, receiptsDays },
+          );
+        }
+        const report = await maintain(admin.maintenance, {
+          deadline: Deadline.in(deadline.remainingMs() - EPILOGUE_MS),
+          telemetry,
+          ...deploymentOf(settings),
+        });
+        const failed = Object.entries(report.failed);
+        if (failed.length > 0) throw new MaintenanceIncomplete(report, failed);
+        return report;
+      });
+  };
+}
+
+/** Answers a request and wakes the workers. A change to one key can make any type due, so all handlers are woken. */
+async function decide(
+  operations: Operations,
+  request: unknown,
+  settings: Settings,
+  logger: Logger,
+): Promise<OperatorResponse> {
+  const relay = relayWaker(settings, logger);
+  const handlers = inboxWakers(settings, logger);
+  const answer = await operate(operations, request, {
+    ...deploymentOf(settings),
+    logger,
+    readOnly: settings.readOnly === true,
+  });
+  const boxes = new Set(boxesToWake(answer));
+  await Promise.all([
+    boxes.has('outbox') ? relay?.wake() : undefined,
+    boxes.has('inbox') ? handlers.wakeAll() : undefined,
+  ]);
+  return answer;
+}
+
+function isRequest(event: unknown): boolean {
+  return typeof event === 'object' && event !== null && 'command' in event;
+}
+
+/** The boxes in which the operator made messages due. Without a wake, those would wait for the next sweep. */
+function boxesToWake(answer: OperatorResponse): readonly string[] {
+  if (answer.command === 'resume') return answer.changed ? [answer.lane.box] : [];
+  return 'refused' in answer && !answer.dryRun ? answer.changed.map(({ box }) => box) : [];
+}
+
+function deploymentOf(settings: Settings): Deployment {
+  const handlers = inboxWakers(settings);
+  return {
+    ...settings.retention,
+    isConfigured: (lane) =>
+      lane.box === 'outbox'
+        ? Object.hasOwn(settings.destinations, lane.destination)
+        : handlers.get(laneLabel(lane)) !== undefined,
+  };
+}

@@ -1,0 +1,160 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import * as v from 'valibot';
+import { Deadline } from '../../core/deadline.ts';
+import { errorText } from '../../core/error-text.ts';
+import { ConfigurationError, DatabaseUnavailable } from '../../core/errors.ts';
+import {
+  defined,
+  fields,
+  flag,
+  fromText,
+  oneOf,
+  optional,
+  readInput,
+  text,
+  whole,
+} from '../../core/input.ts';
+import type { Logger } from '../../core/telemetry.ts';
+import {
+  type Admin,
+  type AdminEngine,
+  type MigrateAnswer,
+  migrateOrCheck,
+} from '../../engines/common/admin.ts';
+import { currentLogin } from '../../engines/common/credentials.ts';
+import { workers } from '../../engines/common/grants.ts';
+import { DEFAULT_WAIT_SECONDS } from '../../engines/common/migration/run.ts';
+import { sharedAdmin } from '../runtime/connections.ts';
+import { wrongEvent } from '../runtime/event.ts';
+import { type InvocationContext, invocation } from '../runtime/invocation.ts';
+import { readSettings, type Settings } from '../settings/environment.ts';
+
+/** Options of a migrate function. Everything else comes from its environment. */
+export interface MigrateFunctionOptions {
+  /** Replaces the settings from the environment. */
+  readonly settings?: Settings;
+}
+
+/** Migrates the tables, then creates the logins in `RELAYBOX_LOGINS`. A deploy invokes it, and it is safe to invoke again. */
+export type MigrateFunction = (event: unknown, context?: InvocationContext) => Promise<MigrateAnswer>;
+
+/** A deploy adds fields of its own, so unknown ones pass. `command` catches a request meant for the maintain function. */
+const Request = v.object(
+  optional({
+    command: v.literal('migrate', 'migrate'),
+    dryRun: flag,
+    maxRows: whole(0, Number.MAX_SAFE_INTEGER),
+    replaceLegacyIdentity: flag,
+  }),
+);
+
+const Login = fields({
+  for: v.array(oneOf(...workers)),
+  ...optional({
+    secretArn: text(),
+    user: text(1, 63),
+    iam: flag,
+    tables: v.array(text()),
+    roles: v.array(text()),
+  }),
+});
+
+const setupVariables = optional({
+  RELAYBOX_LOGINS: fromText(v.array(Login)),
+  RELAYBOX_CREATE_DATABASE: fromText(flag),
+  RELAYBOX_SETUP_SQL: text(),
+});
+
+/** The second connection holds the lock, and opens only behind a pooler. */
+const POOL = 2;
+
+/** Binds the migrate function to an engine. */
+export function migrateFor(engine: AdminEngine): (options?: MigrateFunctionOptions) => MigrateFunction {
+  return (options = {}) =>
+    (event, context) =>
+      invocation(context, async ({ deadline, telemetry: { logger } }) => {
+        if (isBatch(event)) throw wrongEvent(event, 'The migrate function', 'a migration request');
+        const request = defined(readInput('migration request', Request, event ?? {}));
+        const settings = options.settings ?? readSettings();
+        const setup = readSetup();
+        const admin = sharedAdmin(engine, settings, { max: POOL });
+        const migrate = async () => {
+          const report = await migrateOrCheck(admin, {
+            ...request,
+            // Waiting may take half of the time, which leaves half for the work.
+            waitSeconds: Math.min(
+              DEFAULT_WAIT_SECONDS,
+              Math.floor(Math.max(0, deadline.remainingMs()) / 2000),
+            ),
+            onStep: (step) => logger.info('Applying a migration step', { step }),
+          });
+          logger.info(request.dryRun ? 'Checked the schema' : 'Migrated the schema', { report });
+          return report;
+        };
+        if (request.dryRun) return await migrate();
+        const patience = Deadline.in((context?.getRemainingTimeInMillis?.() ?? 0) / 2);
+        return await untilAvailable(engine, patience, logger, async () => {
+          if (setup.RELAYBOX_CREATE_DATABASE) await createDatabase(engine, settings);
+          const report = await migrate();
+          if (setup.RELAYBOX_SETUP_SQL) await admin.run(setup.RELAYBOX_SETUP_SQL);
+          for (const login of setup.RELAYBOX_LOGINS ?? []) await createLogin(admin, login, logger);
+          return report;
+        });
+      });
+}
+
+/** None of this comes from the event: the right to invoke this function must not be a way into the database. */
+function readSetup() {
+  const given = Object.entries(process.env).filter(([name, value]) => value && name in setupVariables);
+  return readInput('environment', fields(setupVariables), Object.fromEntries(given));
+}
+
+/** CloudFormation calls a database complete before it takes connections, and a failover would fail the rollback too. */
+async function untilAvailable<Result>(
+  engine: AdminEngine,
+  patience: Deadline,
+  logger: Logger,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  for (let waitMs = 250; ; waitMs = Math.min(2 * waitMs, 10_000)) {
+    try {
+      return await work();
+    } catch (error) {
+      const passing = error instanceof DatabaseUnavailable || engine.refusedByServer?.(error);
+      if (!passing || patience.remainingMs() < waitMs) throw error;
+      logger.warn('The database is unavailable. The migration will try again', { reason: errorText(error) });
+      await sleep(waitMs);
+    }
+  }
+}
+
+/** A URL is for laptops and tests, whose database exists. */
+async function createDatabase(engine: AdminEngine, { database }: Settings): Promise<void> {
+  if ('url' in database) return;
+  if (engine.createDatabase === undefined)
+    throw new ConfigurationError('RELAYBOX_CREATE_DATABASE works only on SQL Server. Remove it.');
+  await engine.createDatabase(database, { max: 1 });
+}
+
+/** Success would make a trigger delete these records. */
+function isBatch(event: unknown): boolean {
+  return Array.isArray(event) || ['Records', 'records'].some((field) => field in Object(event));
+}
+
+async function createLogin(admin: Admin, login: v.InferOutput<typeof Login>, logger: Logger): Promise<void> {
+  const { secretArn, iam = false, ...rights } = login;
+  const { user, password } =
+    secretArn === undefined ? { ...login, password: undefined } : await currentLogin(secretArn, login.user);
+  if (user === undefined || iam === (secretArn !== undefined)) {
+    throw new ConfigurationError(
+      'Each entry in RELAYBOX_LOGINS must have either a "secretArn", or a "user" with "iam": true.',
+    );
+  }
+  const warnings = await admin.createLogin({ ...rights, user, password });
+  for (const reason of warnings)
+    logger.warn('A login is missing some permissions. Fix the cause, then run the migration again', {
+      user,
+      reason,
+    });
+  logger.info('A login was set up', { user, for: login.for });
+}

@@ -1,0 +1,41 @@
+/** What the two functions that read an SQS queue, ingest and `sqsConsumer`, have in common. */
+import { errorText } from '../../core/error-text.ts';
+import { ConfigurationError, SchemaError } from '../../core/errors.ts';
+import { callable } from '../../core/input.ts';
+import type { ReadOptions } from '../../inbox/sqs/records.ts';
+import type { Settings } from '../settings/environment.ts';
+import { common } from '../settings/options.ts';
+
+/** The rules for `ReadOptions`. */
+export const readRules = {
+  mapping: callable,
+  messageTypes: common.messageTypes,
+  cloudEventIdentity: common.cloudEventIdentity,
+  envelopeMark: common.envelopeMark,
+  fifoGroup: common.fifoGroup,
+};
+
+/** Options in code override the environment. */
+export function readOptions(options: ReadOptions, settings: Settings): ReadOptions {
+  return {
+    mapping: options.mapping,
+    messageTypes: options.messageTypes ?? settings.inboxMessageTypes,
+    cloudEventIdentity: options.cloudEventIdentity ?? settings.cloudEventIdentity,
+    envelopeMark: options.envelopeMark ?? settings.envelopeMark,
+    fifoGroup: options.fifoGroup ?? settings.fifoGroup,
+  };
+}
+
+/**
+ * Runs the startup check, and returns the reason if the database is unavailable. An outage must get the same partial
+ * response cold as warm. A wrong schema or setting needs a person, so it stays a function error.
+ */
+export async function outageAtStart(check: () => Promise<void>): Promise<string | undefined> {
+  try {
+    await check();
+    return undefined;
+  } catch (error) {
+    if (error instanceof SchemaError || error instanceof ConfigurationError) throw error;
+    return errorText(error);
+  }
+}

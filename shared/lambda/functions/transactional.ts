@@ -1,0 +1,119 @@
+// biome-ignore syntax/correctness/noTypeOnlyImportAttributes: middy has no CommonJS types, so ours must ask for its ES module.
+import type { MiddlewareObj } from '@middy/core' with { 'resolution-mode': 'import' };
+import type { Context } from 'aws-lambda';
+import { TransactionError } from '../../core/errors.ts';
+import { between, callable } from '../../core/input.ts';
+import type { Catalogue } from '../../message/catalogue.ts';
+import { eventTraceparent } from '../../publish/traceparent.ts';
+import { TIMED_OUT } from '../../transaction/unit-of-work.ts';
+import type { Engine } from '../runtime/engine.ts';
+import { checkOptions } from '../settings/options.ts';
+import type { BoundOutbox } from '../transaction/bound-outbox.ts';
+import { onLeaving } from '../transaction/early-response.ts';
+import {
+  type ManagedOptions,
+  type ManagedTransaction,
+  managedRules,
+  managedTransactions,
+  type TransactionTools,
+} from '../transaction/managed.ts';
+
+/** What a handler behind `transactional()` finds in its context, apart from what `FullTransactionalContext` adds. */
+export interface TransactionalContext<Tx, Messages extends Catalogue = Catalogue> {
+  readonly relaybox: {
+    /** The transaction, in the driver's own form. It begins at its first use. */
+    readonly tx: Tx;
+    readonly outbox: BoundOutbox<Messages>;
+  };
+}
+
+/**
+ * The same with `inbox` and `outbox.cancel`, which are always there. You ask middy for this type, because middy also
+ * demands it of every test that calls the handler.
+ *
+ * @example middy<Event, Result, Error, Context & FullTransactionalContext<PostgresTx>>().use(transactional())
+ */
+export interface FullTransactionalContext<Tx, Messages extends Catalogue = Catalogue> {
+  readonly relaybox: TransactionTools<Tx, Messages>;
+}
+
+/** Options of `transactional`. */
+export interface TransactionalOptions<Messages extends Catalogue = Catalogue>
+  extends ManagedOptions<Messages> {
+  /** Return true to roll back after this response. @default responses with a `statusCode` of 400 or more */
+  readonly rollbackOn?: (response: unknown) => boolean | Promise<boolean>;
+  /**
+   * Set this to the `timeoutEarlyInMillis` you gave middy. After `timeoutEarlyResponse`, middy continues as if the
+   * handler had returned, so with less time left than this the transaction is rolled back. @default 5, as in middy
+   */
+  readonly timeoutEarlyInMillis?: number;
+}
+
+const rules = { ...managedRules, rollbackOn: callable, timeoutEarlyInMillis: between(0, 900_000) };
+
+/** A middleware that gives the handler behind it `relaybox: { tx, outbox }` in its context. */
+export type TransactionalMiddleware<Tx, Messages extends Catalogue = Catalogue> = MiddlewareObj<
+  unknown,
+  unknown,
+  Error,
+  Context & TransactionalContext<Tx, Messages>
+>;
+
+/** Middy's timer may fire a little early, by its clock or ours. */
+const TIMER_MS = 20;
+
+/** Binds `transactional` to an engine. State is kept per request, because a container may run several at once. */
+export function transactionalFor<Tx>(
+  engine: Engine<Tx>,
+): <Messages extends Catalogue = Catalogue>(
+  options?: TransactionalOptions<Messages>,
+) => TransactionalMiddleware<Tx, NoInfer<Messages>> {
+  return (options = {}) => {
+    checkOptions('transactional', options, rules);
+    const rollbackOn = options.rollbackOn ?? isErrorResponse;
+    const marginMs = (options.timeoutEarlyInMillis ?? 5) + TIMER_MS;
+    const transactions = new WeakMap<object, ManagedTransaction<Tx>>();
+    const open = managedTransactions(engine);
+
+    return {
+      name: 'relaybox/transactional',
+
+      before(request) {
+        const transaction = open(options, request.context, eventTraceparent(request.event));
+        transactions.set(request, transaction);
+        onLeaving(request, () =>
+          transaction.abandon('another middleware responded early, or its onError hook threw'),
+        );
+        Object.assign(request.context, { relaybox: transaction.tools });
+      },
+
+      async after(request) {
+        const transaction = transactions.get(request);
+        if (!transaction) return;
+        if (await rollbackOn(request.response)) {
+          const partlyCommitted = await transaction.rollback();
+          if (partlyCommitted) throw partlyCommitted;
+          return;
+        }
+        if (transaction.deadline.remainingMs() < marginMs) {
+          transaction.abandon(TIMED_OUT);
+          throw new TransactionError(
+            `The transaction was rolled back: ${TIMED_OUT}, so the handler may not have finished`,
+          );
+        }
+        await transaction.commit();
+      },
+
+      async onError(request) {
+        const transaction = transactions.get(request);
+        // After a timeout the handler still runs, perhaps between two statements: a rollback would not stop it.
+        if (request.error?.name === 'TimeoutError') transaction?.abandon(TIMED_OUT);
+        else await transaction?.rollback();
+      },
+    };
+  };
+}
+
+function isErrorResponse(response: unknown): boolean {
+  return Number(Object(response).statusCode) >= 400;
+}

@@ -1,0 +1,70 @@
+import { Deadline } from '../../core/deadline.ts';
+import { untilDeadline } from '../../core/time-limit.ts';
+import { readSettings, type Settings } from '../settings/environment.ts';
+import { withOwnPools } from './connections.ts';
+import { harnessOf } from './harness.ts';
+import { untilShutdown } from './shutdown.ts';
+import { type InvocationIdentity, type InvocationTelemetry, lambdaTelemetry } from './telemetry.ts';
+
+/** The parts of Lambda's context that Relaybox uses. All are optional, for tests and other hosts. */
+export interface InvocationContext extends InvocationIdentity {
+  getRemainingTimeInMillis?(): number;
+  /** Set by a host that decides for itself when to stop. It replaces SIGTERM. */
+  readonly shutdown?: AbortSignal;
+}
+
+/** What one invocation works with. */
+export interface Invocation {
+  /** The invocation's end. */
+  readonly deadline: Deadline;
+  /** Aborted when the process is asked to end, or closes its connections. */
+  readonly signal: AbortSignal;
+  readonly telemetry: InvocationTelemetry;
+  /** True in a long-lived process, outside Lambda. */
+  readonly onHost: boolean;
+}
+
+/** Runs one invocation and writes its metrics, however it ends. */
+export async function invocation<Result>(
+  context: InvocationContext | undefined,
+  work: (invocation: Invocation) => Promise<Result>,
+): Promise<Result> {
+  const telemetry = lambdaTelemetry(context);
+  const deadline = deadlineOf(context);
+  try {
+    return await untilShutdown(context?.shutdown, (shutdown) =>
+      withOwnPools((closed) =>
+        untilDeadline(deadline, () =>
+          work({
+            deadline,
+            signal: AbortSignal.any([shutdown, closed]),
+            telemetry,
+            onHost: context?.shutdown !== undefined,
+          }),
+        ),
+      ),
+    );
+  } finally {
+    telemetry.flush();
+  }
+}
+
+/** When the invocation ends. Outside Lambda, that is after Lambda's longest timeout. */
+export function deadlineOf(context: InvocationContext | undefined): Deadline {
+  return Deadline.in(context?.getRemainingTimeInMillis?.() ?? 900_000);
+}
+
+/** Sets a function up at its first invocation, and again for each test database that it meets. */
+export function startOnce<Started extends object>(
+  engine: { readonly ownStore?: true },
+  options: { readonly settings?: Settings },
+  start: (settings: Settings) => Started,
+): (context: object | undefined) => Started {
+  const started = new WeakMap<object, Started>();
+  return (context) => {
+    const given = harnessOf(context)?.settings ?? options.settings;
+    const result = started.get(given ?? options) ?? start(given ?? readSettings(process.env, engine));
+    started.set(given ?? options, result);
+    return result;
+  };
+}

@@ -1,0 +1,127 @@
+import { Logger as PowertoolsLogger } from '@aws-lambda-powertools/logger';
+import { Metrics, MetricUnit } from '@aws-lambda-powertools/metrics';
+import { essentialMetrics, type Logger, type MetricName, type Telemetry } from '../../core/telemetry.ts';
+import { oldMetricNames } from '../../deprecated/metrics.ts';
+import { harnessOf } from './harness.ts';
+
+/** The telemetry of one invocation. */
+export interface InvocationTelemetry extends Telemetry {
+  /** Writes the counts as EMF. Call it once, however the invocation ends. */
+  flush(): void;
+}
+
+/** The parts of Lambda's context that go into every log line. */
+export interface InvocationIdentity {
+  readonly awsRequestId?: string;
+  readonly functionName?: string;
+}
+
+/** These keep their highest value instead of adding up. */
+const GAUGES: ReadonlySet<MetricName> = new Set<MetricName>([
+  'OldestDueAgeSeconds',
+  'Backlog',
+  'FailedMessages',
+  'BlockedKeys',
+  'ExpiredLeases',
+  'PausedLanes',
+  'UnavailableLanes',
+  'UnhandledTypes',
+  'UnknownDestinations',
+]);
+
+/** These keep each value, so that CloudWatch can compute percentiles. */
+const SAMPLED: ReadonlySet<MetricName> = new Set<MetricName>(['HandlerMs']);
+
+/** Powertools writes its blob out early at 100 values of one metric. */
+const MAX_SAMPLES = 99;
+
+/** Shared by the process, so they must hold no state of an invocation. */
+let powertools: { readonly logger: PowertoolsLogger; readonly metrics: Metrics } | undefined;
+
+/**
+ * Logs and counts through Powertools. Counts add up here first, because an EMF blob holds at most 100 values per metric
+ * and one value per dimension. So each lane gets one blob.
+ */
+export function lambdaTelemetry(identity: InvocationIdentity = {}): InvocationTelemetry {
+  const harness = harnessOf(identity);
+  if (harness) return { ...harness.telemetry, flush() {} };
+  powertools ??= {
+    logger: new PowertoolsLogger(),
+    metrics: new Metrics({ namespace: process.env['POWERTOOLS_METRICS_NAMESPACE'] || 'Relaybox' }),
+  };
+  const { metrics } = powertools;
+  const essential = process.env['RELAYBOX_MONITORING']?.trim() === 'essential';
+  const lanes = new Map<string | undefined, Map<MetricName, number[]>>();
+  return {
+    logger: loggerOf(powertools.logger, identity),
+    count(metric, value, given) {
+      if (!Number.isFinite(value) || (essential && !essentialMetrics.has(metric))) return;
+      const lane = essential ? undefined : given;
+      const counts = lanes.get(lane) ?? new Map<MetricName, number[]>();
+      lanes.set(lane, counts);
+      counts.set(metric, added(metric, counts.get(metric), value));
+    },
+    flush() {
+      for (const [lane, counts] of lanes) publish(metrics, lane, counts, essential ? {} : oldMetricNames);
+      lanes.clear();
+    },
+  };
+}
+
+/** Counts zero for metrics that alarms watch, so that "nothing happened" and "nothing ran" look different. */
+export function countZeros(
+  telemetry: Telemetry,
+  metrics: readonly MetricName[],
+  lanes: Iterable<string>,
+): void {
+  for (const lane of lanes) for (const metric of metrics) telemetry.count(metric, 0, lane);
+}
+
+function added(metric: MetricName, values: number[] | undefined, value: number): number[] {
+  const first = values?.[0];
+  if (values === undefined || first === undefined) return [value];
+  if (SAMPLED.has(metric)) return values.length < MAX_SAMPLES ? [...values, value] : values;
+  return [GAUGES.has(metric) ? Math.max(first, value) : first + value];
+}
+
+// No await in here: Powertools collects in the instance, and invocations may run side by side.
+function publish(
+  metrics: Metrics,
+  lane: string | undefined,
+  counts: ReadonlyMap<MetricName, number[]>,
+  aliases: { readonly [Name in MetricName]?: string },
+): void {
+  if (lane) metrics.addDimension('lane', dimensionOf(lane));
+  for (const [metric, values] of counts) {
+    for (const name of [metric, aliases[metric] ?? []].flat())
+      for (const value of values) metrics.addMetric(name, unitOf(metric), value);
+  }
+  metrics.publishStoredMetrics();
+}
+
+/** CloudWatch takes 1 to 1,024 printable ASCII characters, not all of them spaces. */
+function dimensionOf(lane: string): string {
+  const escaped = (character: string) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return lane.replace(/[^ -~]|^ (?= *$)/g, escaped).slice(0, 1024);
+}
+
+function unitOf(metric: MetricName): (typeof MetricUnit)[keyof typeof MetricUnit] {
+  if (metric.endsWith('Bytes')) return MetricUnit.Bytes;
+  if (metric.endsWith('Seconds')) return MetricUnit.Seconds;
+  return metric.endsWith('Ms') ? MetricUnit.Milliseconds : MetricUnit.Count;
+}
+
+function loggerOf(parent: PowertoolsLogger, identity: InvocationIdentity): Logger {
+  const child = parent.createChild({
+    persistentKeys: {
+      ...(identity.functionName && { function_name: identity.functionName }),
+      ...(identity.awsRequestId && { function_request_id: identity.awsRequestId }),
+    },
+  });
+  return {
+    debug: (message, fields = {}) => child.debug(message, fields),
+    info: (message, fields = {}) => child.info(message, fields),
+    warn: (message, fields = {}) => child.warn(message, fields),
+    error: (message, fields = {}) => child.error(message, fields),
+  };
+}

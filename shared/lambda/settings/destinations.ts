@@ -1,0 +1,44 @@
+import * as v from 'valibot';
+import { fields, flag, trimmed, whole } from '../../core/input.ts';
+import { common } from './options.ts';
+
+/** Overrides the relay's setting for one destination. */
+const onFailedKey = v.exactOptional(common.onFailedKey);
+const fifo = v.exactOptional(flag);
+/** A topic's `MaximumMessageSize`. */
+const maxBytes = v.exactOptional(whole(1_024, 1_048_576));
+
+/** The new kind of bus has an API of its own. */
+const bus = v.pipe(
+  trimmed(),
+  v.excludes(':event-busv2/', 'a classic event bus, because PutEvents cannot reach an event-busv2'),
+);
+
+/** A slash at the end would hide the suffix `.fifo`. */
+const url = v.pipe(
+  trimmed(),
+  v.check((given) => !/^arn:|^[\w.-]+$/.test(given), "the queue's URL, not its name or ARN"),
+  v.transform((given) => given.replace(/\/+$/, '')),
+);
+
+/** One entry of `RELAYBOX_DESTINATIONS`. */
+export const destination = v.pipe(
+  v.variant(
+    'type',
+    [
+      fields({ type: v.literal('sqs'), url, fifo, onFailedKey }),
+      fields({ type: v.literal('sns'), topicArn: trimmed(), fifo, maxBytes, onFailedKey }),
+      fields({ type: v.literal('eventbridge'), bus, onFailedKey }),
+      fields({ type: v.literal('custom'), onFailedKey }),
+    ],
+    'sqs, sns, eventbridge or custom',
+  ),
+  // AWS requires this suffix of FIFO queues and topics, and forbids it for all others.
+  v.transform((given) => {
+    if (given.type === 'eventbridge' || given.type === 'custom') return given;
+    return { fifo: (given.type === 'sqs' ? given.url : given.topicArn).endsWith('.fifo'), ...given };
+  }),
+);
+
+/** Where a destination's name leads. */
+export type DestinationSettings = v.InferOutput<typeof destination>;

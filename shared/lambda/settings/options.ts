@@ -1,0 +1,70 @@
+import * as v from 'valibot';
+import {
+  between,
+  fields,
+  flag,
+  oneOf,
+  optional,
+  readInput,
+  text,
+  tolerantFields,
+  whole,
+  withoutStrays,
+} from '../../core/input.ts';
+import { UNREADABLE_TYPE } from '../../message/envelope/names.ts';
+import { schema } from '../../message/schema.ts';
+
+/** A catalogue already says how each payload is read. */
+export function payloadRules(messages: unknown) {
+  const taken = v.never('omitted when messages is set');
+  return messages ? { schema: taken, raw: taken } : { schema, raw: flag };
+}
+
+/** The fields of a partial `Backoff`. */
+export const backoffRules = optional({
+  firstSeconds: between(0, 86_400),
+  factor: between(1, 100),
+  maxSeconds: between(0, 604_800),
+});
+
+export const backoff = tolerantFields('a backoff', backoffRules);
+
+/** Options that several kinds of function take. */
+export const common = {
+  batchSize: whole(1, 10_000),
+  parallelism: whole(1, 100),
+  maxRetries: whole(0, 2_147_483_647),
+  poolSize: whole(1, 1_000),
+  onFailedKey: oneOf('block', 'skip'),
+  consumer: text(0, 200),
+  messageType: v.pipe(text(1, 200), v.notValue(UNREADABLE_TYPE, 'a type that is not reserved by Relaybox')),
+  messageTypes: v.pipe(
+    v.array(text(1, 200), 'a list of message types'),
+    v.nonEmpty('a list with at least one message type'),
+  ),
+  cloudEventIdentity: oneOf('source-and-id', 'id'),
+  envelopeMark: oneOf('required', 'optional'),
+  fifoGroup: oneOf('key', 'ignore'),
+  largeIntegers: oneOf('string', 'bigint', 'number'),
+} as const;
+
+/**
+ * Checks a function's options when it is created, so a mistake shows at deployment and not as a growing backlog.
+ * @returns the options without unknown names
+ * @throws {ConfigurationError} with every problem, misspelt names included
+ */
+export function checkOptions<Options>(
+  of: string,
+  options: Options,
+  rules: v.ObjectEntries,
+  required: readonly string[] = [],
+): Options {
+  const entries = Object.entries(rules).map(([name, rule]) => [
+    name,
+    required.includes(name) ? rule : v.optional(rule),
+  ]);
+  const known = { ...Object.fromEntries(entries), settings: v.optional(v.unknown()) };
+  const kept = withoutStrays(of, options, Object.keys(known));
+  readInput(`options for ${of}`, fields(known), kept);
+  return kept;
+}
