@@ -1,5 +1,5 @@
 /**
- * The four kinds of failure. The kind alone decides what happens to the message:
+ * The four kinds of failure. In the relay, the kind decides what happens to the message:
  *
  * | kind | counts as a retry | what happens |
  * |---|---|---|
@@ -7,6 +7,8 @@
  * | `failed` | yes | exponential backoff with jitter |
  * | `rejected` | at once | Failed, with the reason |
  * | `interrupted` | no | released, due at once |
+ *
+ * A handler's failures have finer causes, each of one kind. `inbox/attempt/causes.ts` lists them.
  */
 export type FailureKind = 'unavailable' | 'failed' | 'rejected' | 'interrupted';
 

@@ -5,26 +5,16 @@ import { clampMs } from '../../core/time-limit.ts';
 import { type Subject, traced } from '../../message/trace.ts';
 import { limitsOf, type Transaction } from '../../transaction/transaction.ts';
 import type { FullInboxStore } from '../store/store.ts';
-import { type ClassifyOptions, classify, type HandlerFailure } from './classify.ts';
+import { type AttemptFailure, CAUSES, type Cause } from './causes.ts';
+import { type ClassifyOptions, classify } from './classify.ts';
 import { noticeMs } from './slots.ts';
 
 /** How one attempt ended. `undone` means that the work asked for a rollback. */
-export type AttemptEnd<T> =
-  | { readonly kind: 'committed'; readonly value: T }
-  | { readonly kind: 'undone'; readonly value: T }
-  | AttemptFailure;
+export type AttemptEnd<T> = Finished<T> | { readonly kind: 'failure'; readonly failure: AttemptFailure };
 
-/** An attempt that did not commit, or whose commit got no answer. */
-export interface AttemptFailure {
-  readonly kind: 'failure';
-  readonly failure: HandlerFailure;
-  /** The work ran out of time, so its effects outside the database are unknown. */
-  readonly cut?: true;
-  /** No transaction could be opened, so the handler did not run. */
-  readonly noConnection?: true;
-  /** The work ended the transaction itself, so it must not run again. */
-  readonly partlyCommitted?: true;
-}
+type Finished<T> =
+  | { readonly kind: 'committed'; readonly value: T }
+  | { readonly kind: 'undone'; readonly value: T };
 
 /** The limits of an attempt. */
 export interface AttemptOptions<Tx> extends ClassifyOptions {
@@ -35,9 +25,9 @@ export interface AttemptOptions<Tx> extends ClassifyOptions {
   readonly renewedLeaseMs?: number | undefined;
   /** Aborted if a renewed lease is gone. The work is then cut at once. */
   readonly leaseLost?: AbortSignal | undefined;
-  /** Asked once the transaction is open. If it resolves to false, the attempt ends as interrupted. */
+  /** Asked once the transaction is open. If it resolves to false, the attempt ends as `not started`. */
   readonly mayStart?: (() => Promise<boolean>) | undefined;
-  /** A new invocation would give it no more time. Running out then counts as a failure instead of an interruption. */
+  /** A new invocation would give it no more time. Running out is then `timed out` instead of `cut short`. */
   readonly fullTime: boolean;
   /** Signals shutdown. Running work then has `drainMs` to finish. */
   readonly signal: AbortSignal;
@@ -45,7 +35,7 @@ export interface AttemptOptions<Tx> extends ClassifyOptions {
 }
 
 /** Ends a transaction whose work is done. */
-export type Finish<T> = () => Promise<Exclude<AttemptEnd<T>, AttemptFailure>>;
+export type Finish<T> = () => Promise<Finished<T>>;
 
 /** The plain way to finish: with a commit or a rollback. */
 export function ending<T>(
@@ -67,6 +57,7 @@ export type AttemptWork<Tx, T> = (
 
 const MAX_RERUNS = 3;
 const NO_START = "The type's rate had no room for the message any more";
+const LEASE_LOST = 'The lease was lost';
 const TIME_UP = 'The time limit for this message was reached';
 
 /**
@@ -80,7 +71,7 @@ export async function transact<Tx, T>(
   const limit = Deadline.in(options.limitMs);
   for (let reruns = 0; ; reruns++) {
     const end = await new Attempt<Tx, T>(options, limit).run(work);
-    if (end.kind !== 'failure' || !end.failure.rerun || reruns === MAX_RERUNS) return end;
+    if (end.kind !== 'failure' || end.failure.cause !== 'deadlock' || reruns === MAX_RERUNS) return end;
   }
 }
 
@@ -90,7 +81,7 @@ export async function transact<Tx, T>(
  * | state        | what may be under way               | what ends it                                           |
  * |--------------|-------------------------------------|--------------------------------------------------------|
  * | `preparing`  | the work, without a transaction     | it calls `begin` → `connecting`; it throws → failure   |
- * | `connecting` | getting a connection, and BEGIN     | an answer → `working`; an error → database unavailable |
+ * | `connecting` | getting a connection, and BEGIN     | an answer → `working`; an error → no connection        |
  * | `working`    | the work's statements, or ROLLBACK  | it returns → `committing`; it throws → failure         |
  * | `committing` | the finish that the work returned   | an answer → committed or undone; otherwise → failure   |
  * | `cut`        | the work, which has no effect now   | nothing: the attempt has ended as out of time          |
@@ -111,7 +102,7 @@ class Attempt<Tx, T> {
   #transaction: Transaction<Tx> | undefined;
   #refused = false;
   /** What the work threw. */
-  #thrown: HandlerFailure | undefined;
+  #thrown: AttemptFailure | undefined;
 
   constructor(options: AttemptOptions<Tx>, limit: Deadline) {
     this.#options = options;
@@ -120,7 +111,7 @@ class Attempt<Tx, T> {
 
   async run(work: AttemptWork<Tx, T>): Promise<AttemptEnd<T>> {
     const { signal, drainMs, leaseLost } = this.#options;
-    if (leaseLost?.aborted) return timeFailure(this.#options);
+    if (leaseLost?.aborted) return failed('not started', LEASE_LOST);
     const { promise: end, resolve } = Promise.withResolvers<AttemptEnd<T>>();
     const drain = (): void => this.#cutAfter(signal.reason instanceof Halt ? 0 : drainMs, resolve);
     // A commit under way holds its row's lock. The renewal then misses the message because it is finished.
@@ -166,11 +157,12 @@ class Attempt<Tx, T> {
     this.#state = state;
   }
 
-  async #fail(error: unknown): Promise<AttemptFailure> {
+  async #fail(error: unknown): Promise<AttemptEnd<never>> {
     if (this.#state === 'cut') return this.#outOfTime();
-    if (this.#state === 'connecting')
-      return { ...failure('unavailable', errorText(error)), noConnection: true };
-    this.#thrown = this.#refused ? { kind: 'interrupted', reason: NO_START } : classify(error, this.#options);
+    if (this.#state === 'connecting') return failed('no connection', errorText(error));
+    this.#thrown = this.#refused
+      ? { cause: 'not started', reason: NO_START }
+      : classify(error, this.#options);
     if (this.#state === 'working') {
       const endedInside = this.#endedInside();
       await (endedInside ? this.#transaction?.destroy() : this.#transaction?.rollback());
@@ -178,12 +170,12 @@ class Attempt<Tx, T> {
     }
     // A message can break its own connection every time. Only another connection shows that the database is down.
     if (this.#transaction && !(await this.#options.store.reachable()))
-      return failure('unavailable', errorText(error));
+      return failed('database down', errorText(error));
     if (this.#stop.signal.aborted) return this.#outOfTime();
     return { kind: 'failure', failure: this.#thrown };
   }
 
-  #cutAfter(afterMs: number, end: (end: AttemptFailure) => void): void {
+  #cutAfter(afterMs: number, end: (end: AttemptEnd<never>) => void): void {
     // A timer of more than 24 days would fire immediately.
     const ms = clampMs(afterMs);
     const abort = (): void => this.#stop.abort(new Error(TIME_UP));
@@ -198,40 +190,39 @@ class Attempt<Tx, T> {
     this.#timers.push(setTimeout(abort, ms - noticeMs(ms)), setTimeout(cut, ms));
   }
 
-  /** What the work committed itself cannot be undone. A retry could repeat it, so an operator has to decide. */
-  #endedInside(): AttemptFailure | undefined {
+  #endedInside(): AttemptEnd<never> | undefined {
     const how = this.#transaction?.endedInside?.();
-    if (how === undefined) return undefined;
-    return { ...failure('rejected', `The message will not be retried: ${how}`), partlyCommitted: true };
+    return how === undefined
+      ? undefined
+      : failed('partly committed', `The message will not be retried: ${how}`);
   }
 
-  #outOfTime(): AttemptFailure {
-    return this.#endedInside() ?? { ...timeFailure(this.#options, this.#thrown), cut: true };
+  #outOfTime(): AttemptEnd<never> {
+    return this.#endedInside() ?? { kind: 'failure', failure: whyCut(this.#options, this.#thrown) };
   }
 }
 
 /** What the work throws when it is asked to stop says nothing about the message, but may name a service that hangs. */
-function timeFailure(
+function whyCut(
   { fullTime, limitMs, signal, leaseLost }: AttemptOptions<unknown>,
-  thrown?: HandlerFailure,
+  thrown: AttemptFailure | undefined,
 ): AttemptFailure {
-  if (leaseLost?.aborted) return failure('interrupted', 'The lease was lost');
-  if (signal.aborted) return failure('interrupted', 'The process is shutting down');
-  if (!fullTime) return failure('interrupted', 'The invocation ran out of time');
+  if (signal.aborted)
+    return { cause: 'shutdown', reason: leaseLost?.aborted ? LEASE_LOST : 'The process is shutting down' };
+  if (leaseLost?.aborted) return { cause: 'cut short', reason: LEASE_LOST };
+  if (!fullTime) return { cause: 'cut short', reason: 'The invocation ran out of time' };
   const seconds = Math.round(limitMs / 100) / 10;
-  if (thrown?.serviceDown)
-    return {
-      kind: 'failure',
-      failure: { ...thrown, reason: `Timed out after ${seconds} s: ${thrown.reason}` },
-    };
-  return failure(
-    'failed',
-    `Timed out: the handler did not finish within ${seconds} s. Make the handler faster, or raise the function's timeout.`,
-  );
+  if (thrown?.cause === 'service down')
+    return { ...thrown, cause: 'service hung', reason: `Timed out after ${seconds} s: ${thrown.reason}` };
+  return {
+    cause: 'timed out',
+    reason: `Timed out: the handler did not finish within ${seconds} s. Make the handler faster, or raise the function's timeout.`,
+  };
 }
 
-function failure(kind: HandlerFailure['kind'], reason: string): AttemptFailure {
-  return { kind: 'failure', failure: { kind, reason, ...(kind === 'unavailable' && { laneWide: true }) } };
+/** The end of an attempt that failed. */
+export function failed(cause: Cause, reason: string): AttemptEnd<never> {
+  return { kind: 'failure', failure: { cause, reason } };
 }
 
 /** Runs an attempt in a `process` span, so that the span covers the schema check and the commit as well as the handler. */
@@ -241,7 +232,8 @@ export function processSpan<T>(
 ): Promise<AttemptEnd<T>> {
   return traced('process', subject, async (span) => {
     const end = await attempt();
-    if (end.kind === 'failure') span?.fail(end.failure);
+    if (end.kind === 'failure')
+      span?.fail({ kind: CAUSES[end.failure.cause].kind, reason: end.failure.reason });
     return end;
   });
 }

@@ -1,18 +1,7 @@
 import { errorStack, errorText } from '../../core/error-text.ts';
-import type { Failure } from '../../core/failure.ts';
 import { SQL_SERVER_DEADLOCKS } from '../../core/retry.ts';
 import { StaleStatement } from '../../transaction/transaction.ts';
-
-/** Why a handler's attempt failed. Here the kind `unavailable` always means the database. */
-export interface HandlerFailure extends Failure {
-  readonly stack?: string | undefined;
-  /** The handler said that a service it calls is down. */
-  readonly serviceDown?: true;
-  /** The whole type has to wait for `retryAfterSeconds`. */
-  readonly throttled?: true;
-  /** The database undid the transaction through no fault of the message. */
-  readonly rerun?: true;
-}
+import type { AttemptFailure } from './causes.ts';
 
 /** How a handler's errors are read. */
 export interface ClassifyOptions {
@@ -29,25 +18,25 @@ export interface ClassifyOptions {
 export function classify(
   error: unknown,
   { isUnavailable, keepQueryValues = false }: ClassifyOptions = {},
-): HandlerFailure {
+): AttemptFailure {
   const failed = {
-    kind: 'failed',
+    cause: 'error',
     reason: errorText(error, { keepQueryValues }),
     stack: errorStack(error),
   } as const;
   try {
     // By code, not by class: the application's bundle may have its own copy of our classes.
     const { code, seconds } = Object(error);
-    if (code === 'RELAYBOX_REJECTED') return { ...failed, kind: 'rejected' };
+    if (code === 'RELAYBOX_REJECTED') return { ...failed, cause: 'rejected' };
     if (code === 'RELAYBOX_RETRY_AFTER' && typeof seconds === 'number' && seconds >= 0) {
       return { ...failed, retryAfterSeconds: seconds };
     }
     // With no wait at all, an attempt that costs nothing would repeat in a tight loop.
     if (code === 'RELAYBOX_THROTTLED' && Number.isFinite(seconds) && seconds >= 0)
-      return { ...failed, throttled: true, retryAfterSeconds: seconds || 1 };
-    if (error instanceof StaleStatement || isDeadlock(error)) return { ...failed, rerun: true };
+      return { ...failed, cause: 'throttled', retryAfterSeconds: seconds || 1 };
+    if (error instanceof StaleStatement || isDeadlock(error)) return { ...failed, cause: 'deadlock' };
     if (code === 'RELAYBOX_UNAVAILABLE' || isUnavailable?.(error) === true)
-      return { ...failed, serviceDown: true };
+      return { ...failed, cause: 'service down' };
   } catch {
     // A thrown value may have getters that throw, and the predicate may throw too.
   }

@@ -15,7 +15,8 @@ import {
   readMessage,
   type UnreadMessage,
 } from '../attempt/call.ts';
-import type { ClassifyOptions, HandlerFailure } from '../attempt/classify.ts';
+import { type AttemptFailure, CAUSES } from '../attempt/causes.ts';
+import type { ClassifyOptions } from '../attempt/classify.ts';
 import { fits, isFullTime, Slots } from '../attempt/slots.ts';
 import type { FullInboxStore } from '../store/store.ts';
 import { consumedFormerly } from './earlier-releases.ts';
@@ -67,7 +68,7 @@ type Skipped = 'Duplicates' | 'DuplicatesThatDiffer';
 
 /** Why a record stays on the queue. */
 interface Unfinished {
-  readonly cause: 'message' | 'database' | 'time';
+  readonly because: 'message' | 'database' | 'time';
   /** When the handler wants it back. @default after the queue's visibility timeout */
   readonly due?: Deadline;
 }
@@ -85,7 +86,7 @@ export async function consumeRecords<Payload, Tx, Outbox>(
   const unfinished = await consumer.consumeAll();
   const { database = [], time } = Object.groupBy(
     records,
-    (record) => unfinished.get(record)?.cause ?? 'done',
+    (record) => unfinished.get(record)?.because ?? 'done',
   );
   notStored(database, consumer.outage, telemetry);
   if (time)
@@ -142,7 +143,7 @@ class RecordConsumer<Payload, Tx, Outbox> {
     const read = await this.#receive(record);
     if ('unreadable' in read) {
       this.#batch.noteUnreadable(record, read.unreadable.reason);
-      return { cause: 'message' };
+      return { because: 'message' };
     }
     let unfinished: Unfinished | undefined;
     for (const message of read.messages)
@@ -162,10 +163,10 @@ class RecordConsumer<Payload, Tx, Outbox> {
   }
 
   #obstacle(): Unfinished | undefined {
-    if (this.outage !== undefined) return { cause: 'database' };
+    if (this.outage !== undefined) return { because: 'database' };
     if (this.#hold) return this.#hold;
     const inTime = fits(this.#remainingMs(), this.#fullMs, this.#slowestMs);
-    return inTime && !this.#options.signal?.aborted ? undefined : { cause: 'time' };
+    return inTime && !this.#options.signal?.aborted ? undefined : { because: 'time' };
   }
 
   #remainingMs(): number {
@@ -176,7 +177,7 @@ class RecordConsumer<Payload, Tx, Outbox> {
     const batch = this.#batch;
     if (loopReason(message.headers, this.#options.maxHops) !== null) {
       batch.note('HopLimit', record, message);
-      return { cause: 'message' };
+      return { because: 'message' };
     }
     const began = performance.now();
     const end = await processSpan(
@@ -188,7 +189,8 @@ class RecordConsumer<Payload, Tx, Outbox> {
       batch.note(end.value ?? 'Duplicates', record, message);
       return undefined;
     }
-    if (end.kind === 'failure' && end.noConnection && (await this.#slots.trade(end.failure.reason)))
+    const unconnected = end.kind === 'failure' && CAUSES[end.failure.cause].alone === 'trade slot';
+    if (unconnected && (await this.#slots.trade(end.failure.reason)))
       return this.#obstacle() ?? (await this.#handle(record, message));
     batch.telemetry.count('HandlerMs', ms, batch.laneOf(message));
     if (end.kind === 'failure') return this.#fail(record, message, end.failure);
@@ -197,24 +199,27 @@ class RecordConsumer<Payload, Tx, Outbox> {
     return undefined;
   }
 
-  #fail(record: SqsRecord, message: ReadMessage, failure: HandlerFailure): Unfinished {
-    if (failure.laneWide) {
+  /** The queue does the retrying here, so most moves come down to leaving the record on it. */
+  #fail(record: SqsRecord, message: ReadMessage, failure: AttemptFailure): Unfinished {
+    const { kind, alone: move } = CAUSES[failure.cause];
+    if (move === 'trade slot' || move === 'end run') {
       this.outage = failure.reason;
-      return { cause: 'database' };
+      return { because: 'database' };
     }
     const { telemetry } = this.#batch;
-    const { kind, retryAfterSeconds: seconds } = failure;
-    telemetry.count(kind === 'interrupted' ? 'Released' : 'Retried', 1, this.#batch.laneOf(message));
+    const { retryAfterSeconds: seconds } = failure;
+    telemetry.count(move === 'release' ? 'Released' : 'Retried', 1, this.#batch.laneOf(message));
     telemetry.logger.warn('A message was not handled and will stay on the queue', {
       ...logFields(record, message),
+      kind,
       ...failure,
     });
     // The wait counts from now, however long the rest of the batch takes.
     const unfinished: Unfinished = {
-      cause: 'message',
+      because: 'message',
       ...(seconds !== undefined && { due: Deadline.in(seconds * 1000) }),
     };
-    if (failure.throttled) this.#hold ??= unfinished;
+    if (move === 'hold') this.#hold ??= unfinished;
     return unfinished;
   }
 

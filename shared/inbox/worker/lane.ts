@@ -3,7 +3,8 @@ import { defaults } from '../../core/defaults.ts';
 import { errorText } from '../../core/error-text.ts';
 import { fits } from '../attempt/slots.ts';
 import type { ClaimResult } from '../store/store.ts';
-import { Delivery, type LaneState, type Leased } from './delivery.ts';
+import { ClaimRunner } from './claim-runner.ts';
+import type { LaneState, Leased } from './job-runner.ts';
 import { Allowance } from './limits/allowance.ts';
 import { Throttle } from './limits/throttle.ts';
 import type { HandleSettings } from './options.ts';
@@ -29,7 +30,7 @@ const POLL_MS = defaults.pollSeconds * 1000;
 /** Batches are claimed ahead only if they would start within this time. */
 const QUICK_MS = 1_000;
 
-/** Decides when one type claims and how much, during one run. A `Delivery` handles what it has claimed. */
+/** Decides when one type claims and how much, during one run. A `ClaimRunner` handles what it has claimed. */
 export class LaneRunner<Payload, Tx, Outbox> {
   readonly #settings: HandleSettings<Payload, Tx, Outbox>;
   readonly #run: Run;
@@ -202,7 +203,7 @@ export class LaneRunner<Payload, Tx, Outbox> {
     const { keepLeased } = this.#settings;
     const { settler, allowance } = this.#state;
     const deliver = (leaseLost?: LeaseLost) =>
-      new Delivery(this.#settings, run, this.#state, {
+      new ClaimRunner(this.#settings, run, this.#state, {
         ...claim,
         leaseLost,
         leftMs: () => this.#leftMs(lease),

@@ -226,14 +226,14 @@ describe('an error from SQL Server', () => {
         .query('EXEC x')
         .finally(() => transaction.rollback()),
     );
-    expect([sqlNumber(error), classify(error).rerun]).toEqual([1205, true]);
+    expect([sqlNumber(error), classify(error).cause]).toEqual([1205, 'deadlock']);
   });
 
   it('that reports a deadlock at the lock of outbox.add costs no attempt', async () => {
     const { database, sent } = await failing([51205]);
     const transaction = await database.begin(limits);
     const adding = sqlServerOutbox().add(transaction.tx, { destination: 'd', messageType: 't', payload: {} });
-    expect(classify(await thrownBy(adding.finally(() => transaction.rollback()))).rerun).toBe(true);
+    expect(classify(await thrownBy(adding.finally(() => transaction.rollback()))).cause).toBe('deadlock');
     expect(sent('rpc')[0]?.includes('IF @got = -3 THROW 51205')).toBe(true);
   });
 

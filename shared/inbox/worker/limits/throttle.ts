@@ -1,7 +1,7 @@
 import { Deadline } from '../../../core/deadline.ts';
 import { errorText } from '../../../core/error-text.ts';
 import type { Telemetry } from '../../../core/telemetry.ts';
-import type { HandlerFailure } from '../../attempt/classify.ts';
+import type { AttemptFailure } from '../../attempt/causes.ts';
 import { keyOf } from '../../store/keys.ts';
 import type { FailedHandling, FullInboxStore, InboxLane } from '../../store/store.ts';
 import type { Job } from '../jobs.ts';
@@ -40,7 +40,7 @@ export class Throttle {
    */
   async hold(
     job: Job,
-    { reason, stack, retryAfterSeconds: seconds = 1 }: HandlerFailure,
+    { reason, stack, retryAfterSeconds: seconds = 1 }: AttemptFailure,
     othersClaimed: boolean,
   ): Promise<FailedHandling[]> {
     if (seconds * 1000 > (this.#until?.remainingMs() ?? 0)) this.#until = Deadline.in(seconds * 1000);

@@ -1,0 +1,90 @@
+import type { FailureKind } from '../../core/failure.ts';
+
+/**
+ * What a worker does with the messages of an attempt that failed.
+ *
+ * | move            | uses an attempt | what happens                                                       |
+ * |-----------------|-----------------|--------------------------------------------------------------------|
+ * | `trade slot`    | no              | the slot closes, and they run in another one                       |
+ * | `end run`       | no              | they are released, and nothing more starts                         |
+ * | `release`       | no              | they are due again at once                                         |
+ * | `separate`      | no              | they are due again at once, and each then runs by itself           |
+ * | `halve`         | no              | each half runs by itself, until the bad message fails alone        |
+ * | `hold`          | no              | their whole type waits                                             |
+ * | `report outage` | if others pass  | their type is unavailable until a probe passes                     |
+ * | `retry`         | yes             | they wait for their next attempt, or are Failed if it was the last |
+ * | `fail`          | yes             | they are Failed at once                                            |
+ */
+export type Move =
+  | 'trade slot'
+  | 'end run'
+  | 'release'
+  | 'separate'
+  | 'halve'
+  | 'hold'
+  | 'report outage'
+  | 'retry'
+  | 'fail';
+
+interface Consequences {
+  /** The name in spans and logs. */
+  readonly kind: FailureKind;
+  readonly alone: Move;
+  readonly inBatch: Move;
+  /** The handler was cut off, so its effects outside the database are unknown. `onLeaseLost: 'fail'` then fails it. */
+  readonly cut: boolean;
+}
+
+/** Every way in which an attempt can fail, and what follows from it. */
+export const CAUSES = {
+  /** No transaction could be opened, so the handler did not run. */
+  'no connection': { kind: 'unavailable', alone: 'trade slot', inBatch: 'trade slot', cut: false },
+  /** The attempt failed, and a second connection shows that the database is down. */
+  'database down': { kind: 'unavailable', alone: 'end run', inBatch: 'end run', cut: false },
+  /** The lease or the reserved start was gone before the handler was called. */
+  'not started': { kind: 'interrupted', alone: 'release', inBatch: 'release', cut: false },
+  /** The process is shutting down, and the drain time is over. */
+  shutdown: { kind: 'interrupted', alone: 'release', inBatch: 'release', cut: true },
+  /** The handler started too late to have its full time, or a renewal found its lease gone. */
+  'cut short': { kind: 'interrupted', alone: 'release', inBatch: 'separate', cut: true },
+  /** The handler had all the time that it could ever get. */
+  'timed out': { kind: 'failed', alone: 'retry', inBatch: 'separate', cut: true },
+  /** It timed out, and threw `Unavailable` when it was asked to stop. */
+  'service hung': { kind: 'failed', alone: 'report outage', inBatch: 'separate', cut: true },
+  /** It threw `Unavailable`. */
+  'service down': { kind: 'failed', alone: 'report outage', inBatch: 'halve', cut: false },
+  /** It threw `Throttled`. */
+  throttled: { kind: 'failed', alone: 'hold', inBatch: 'hold', cut: false },
+  /** The database undid the transaction through no fault of the message. `transact` reruns it before it gives up. */
+  deadlock: { kind: 'failed', alone: 'retry', inBatch: 'halve', cut: false },
+  /** It threw `RetryAfter` or any other error, or the commit failed. */
+  error: { kind: 'failed', alone: 'retry', inBatch: 'halve', cut: false },
+  /** It threw `Rejected`, or the payload does not match its schema. */
+  rejected: { kind: 'rejected', alone: 'fail', inBatch: 'halve', cut: false },
+  /** It ended the transaction itself. Any further run could repeat what it committed, so an operator has to decide. */
+  'partly committed': { kind: 'rejected', alone: 'fail', inBatch: 'fail', cut: false },
+} as const satisfies Record<string, Consequences>;
+
+export type Cause = keyof typeof CAUSES;
+
+/** Why an attempt did not commit, or its commit got no answer. */
+export interface AttemptFailure {
+  readonly cause: Cause;
+  /** What happened, for the operator. It must not contain payloads or secrets. */
+  readonly reason: string;
+  readonly stack?: string | undefined;
+  /** The wait that the handler asked for with `RetryAfter` or `Throttled`. */
+  readonly retryAfterSeconds?: number;
+}
+
+/**
+ * A message that was halved out of a batch still counts as part of it, because the batch has used some of its time.
+ * Only when there is nothing left to halve does it take the blame alone.
+ *
+ * @param attempted how many messages the attempt had
+ * @param packed how many the job had before it was halved
+ */
+export function moveAfter(cause: Cause, attempted: number, packed: number): Move {
+  const { alone, inBatch } = CAUSES[cause];
+  return (inBatch === 'halve' ? attempted : packed) > 1 ? inBatch : alone;
+}

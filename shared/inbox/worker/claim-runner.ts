@@ -1,0 +1,79 @@
+import { JobRunner, type JobSource, type LaneState, type Leased } from './job-runner.ts';
+import { type Job, pack } from './jobs.ts';
+import type { HandleSettings } from './options.ts';
+import type { Run } from './run.ts';
+
+/** How long the report of an outage waits for the claim's other messages, which may show that others pass. */
+const REPORT_WITHIN_MS = 1_000;
+
+/**
+ * Takes the messages of one claim to their outcomes. It packs them into jobs, and gives each job to a `JobRunner` when a
+ * slot is free. Then it stores what they showed about a service's outage.
+ */
+export class ClaimRunner<Payload, Tx, Outbox> implements JobSource {
+  readonly claim: Leased;
+  readonly #settings: HandleSettings<Payload, Tx, Outbox>;
+  readonly #run: Run;
+  readonly #lane: LaneState;
+  readonly #reportNow = Promise.withResolvers<unknown>();
+  #outage: { readonly reason: string; readonly timer: NodeJS.Timeout } | undefined;
+  #attempted = false;
+  #queued = 0;
+
+  constructor(settings: HandleSettings<Payload, Tx, Outbox>, run: Run, lane: LaneState, claim: Leased) {
+    this.#settings = settings;
+    this.#run = run;
+    this.#lane = lane;
+    this.claim = claim;
+  }
+
+  get hasQueuedJobs(): boolean {
+    return this.#queued > 0;
+  }
+
+  noteAttempt(): void {
+    this.#attempted = true;
+  }
+
+  noteOutage(reason: string): void {
+    const { watch } = this.#lane;
+    // A probe must always report, because one that reports nothing counts as passed.
+    if (this.claim.probe === undefined && watch.outages !== this.claim.outages) return;
+    watch.begin();
+    this.#outage = { reason, timer: setTimeout(this.#reportNow.resolve, REPORT_WITHIN_MS) };
+  }
+
+  /** Resolves once every outcome is written. */
+  async handle(): Promise<void> {
+    const { batched, batchSize } = this.#settings;
+    const { settler, watch } = this.#lane;
+    const jobs = pack(this.claim.messages, batched ? batchSize : 1);
+    const ended = Promise.all(jobs.map((job) => this.#schedule(job)));
+    try {
+      await Promise.race([ended, this.#reportNow.promise]);
+      clearTimeout(this.#outage?.timer);
+      await settler.written();
+      this.#run.unavailable ??= settler.error;
+      if (!this.#attempted || this.#run.unavailable !== undefined) return;
+      await watch.save(this.claim.probe, this.#outage?.reason);
+      if (this.#outage) this.#lane.ended(false);
+    } finally {
+      await ended;
+    }
+  }
+
+  async #schedule(job: Job): Promise<void> {
+    const lane = this.#lane;
+    lane.jobs++;
+    this.#queued++;
+    const committed = await this.#run.slots.run(() => {
+      this.#queued--;
+      return new JobRunner(this.#settings, this.#run, lane, this, job).finish();
+    });
+    lane.allowance?.forget(job);
+    this.#run.changed();
+    await lane.settler.written();
+    lane.jobs--;
+    lane.ended(committed);
+  }
+}

@@ -1,0 +1,258 @@
+import { backoffSeconds } from '../../core/backoff.ts';
+import { type AttemptEnd, failed } from '../attempt/attempt.ts';
+import { type AttemptFailure, CAUSES, moveAfter } from '../attempt/causes.ts';
+import { fits, isFullTime } from '../attempt/slots.ts';
+import type { ClaimedInboxMessage, ClaimResult } from '../store/store.ts';
+import { handleMessages } from './job-attempt.ts';
+import { cutByHops, halve, type Job, withoutKeysOf } from './jobs.ts';
+import type { Allowance } from './limits/allowance.ts';
+import type { Throttle } from './limits/throttle.ts';
+import type { HandleSettings } from './options.ts';
+import type { OutageWatch } from './outage.ts';
+import type { Pace } from './pace.ts';
+import type { LeaseLost } from './renewal.ts';
+import type { Run } from './run.ts';
+import type { Settler } from './settler.ts';
+import { aboutAll } from './tally.ts';
+
+/** What the claims of one type share. */
+export interface LaneState {
+  readonly settler: Settler;
+  readonly watch: OutageWatch;
+  readonly pace: Pace;
+  readonly throttle: Throttle;
+  /** Set if the type has a rate. */
+  readonly allowance: Allowance | undefined;
+  /** The jobs that are waiting or running. */
+  jobs: number;
+  /** Call it when a job has ended and its outcomes are written. Only a commit leaves nothing due. */
+  ended(committed: boolean): void;
+}
+
+/** A claim's messages, with their lease. */
+export interface Leased extends ClaimResult {
+  /** How much longer they may be worked on. */
+  leftMs(): number;
+  /** `OutageWatch.outages` when they were claimed. */
+  readonly outages: number;
+  /** Set if their leases are renewed. */
+  readonly leaseLost: LeaseLost | undefined;
+}
+
+/** The claim that a job came from. */
+export interface JobSource {
+  readonly claim: Leased;
+  /** True if other jobs of the claim have no slot yet. */
+  readonly hasQueuedJobs: boolean;
+  noteAttempt(): void;
+  /** Reports that a service is down, unless another message has done so since the claim. */
+  noteOutage(reason: string): void;
+}
+
+/**
+ * Takes one job to its outcomes, in its slot. It makes an attempt, and after a failure the move that `causes.ts` names.
+ * A batch falls into parts as it is halved, and they run one after the other.
+ */
+export class JobRunner<Payload, Tx, Outbox> {
+  readonly #settings: HandleSettings<Payload, Tx, Outbox>;
+  readonly #run: Run;
+  readonly #lane: LaneState;
+  readonly #source: JobSource;
+  /** How many messages the whole job has. */
+  readonly #size: number;
+  /** What is still to run, in order. */
+  #parts: Job[];
+  /** Why the batch failed, until a message has taken the blame. */
+  #unexplained: string | undefined;
+  #allCommitted = true;
+
+  constructor(
+    settings: HandleSettings<Payload, Tx, Outbox>,
+    run: Run,
+    lane: LaneState,
+    source: JobSource,
+    job: Job,
+  ) {
+    this.#settings = settings;
+    this.#run = run;
+    this.#lane = lane;
+    this.#source = source;
+    this.#size = job.length;
+    this.#parts = cutByHops(job);
+  }
+
+  /** Resolves to true if all of the job has committed. Other outcomes are queued in the settler. */
+  async finish(): Promise<boolean> {
+    for (let part = this.#parts.shift(); part; part = this.#parts.shift()) {
+      if (this.#stopped() || !this.#hasTime()) {
+        this.#giveBack([part, ...this.#parts].flat());
+        return false;
+      }
+      const end = await this.#attempt(part);
+      if (end.kind !== 'failure') {
+        if (end.kind === 'committed') this.#succeed(part, end.value);
+        else this.#lose(part);
+        continue;
+      }
+      const { failure } = end;
+      const move = moveAfter(failure.cause, part.length, this.#size);
+      switch (move) {
+        case 'trade slot':
+          await this.#tradeSlot(part, failure.reason);
+          continue;
+        case 'halve':
+          this.#halve(part, failure.reason);
+          continue;
+        case 'end run':
+          this.#run.unavailable ??= failure.reason;
+          this.#release(part, failure.reason);
+          break;
+        case 'release':
+          this.#release(part, failure.reason);
+          break;
+        case 'separate':
+          this.#separate(part, this.#unexplained ?? failure.reason);
+          break;
+        case 'hold':
+          await this.#hold(part, failure);
+          break;
+        case 'report outage':
+          for (const message of part) this.#reportOutage(message, failure);
+          break;
+        case 'retry':
+        case 'fail':
+          for (const message of part) this.#charge(message, failure, move);
+          break;
+        default:
+          move satisfies never;
+      }
+      this.#leave(part);
+    }
+    return this.#allCommitted;
+  }
+
+  /** True if nothing more may start, however much time is left. */
+  #stopped(): boolean {
+    const { throttle, watch } = this.#lane;
+    if (this.#settings.signal.aborted || this.#run.unavailable !== undefined) return true;
+    return throttle.held || watch.outages !== this.#source.claim.outages;
+  }
+
+  #hasTime(): boolean {
+    return fits(this.#source.claim.leftMs(), this.#run.fullMs, this.#lane.pace.slowestMs ?? 0);
+  }
+
+  /** If time ran out during the halving, the same batch would fail again. So its messages come back one by one. */
+  #giveBack(messages: readonly ClaimedInboxMessage[]): void {
+    if (this.#stopped() || this.#unexplained === undefined) this.#lane.settler.release(messages);
+    else this.#separate(messages, this.#unexplained);
+  }
+
+  async #attempt(part: Job): Promise<AttemptEnd<readonly string[]>> {
+    const { store, signal, drainMs, isUnavailable, keepQueryValues, onLeaseLost, telemetry } = this.#settings;
+    const { alone, leaseLost, leftMs } = this.#source.claim;
+    const { allowance, watch, pace } = this.#lane;
+    const [{ ending, messageType }] = part;
+    const atMostOnce = onLeaseLost === 'fail' && !ending;
+    this.#source.noteAttempt();
+    if (alone && atMostOnce) return notRetried('The lease expired before the handler finished');
+    const began = performance.now();
+    const time = { limitMs: leftMs(), fullTime: isFullTime(leftMs(), this.#run.fullMs), signal, drainMs };
+    const end = await handleMessages(part, this.#settings, {
+      store,
+      isUnavailable,
+      keepQueryValues,
+      renewedLeaseMs: this.#settings.keepLeased && this.#settings.leaseMs,
+      leaseLost: leaseLost?.(part),
+      mayStart: allowance && (() => allowance.start(part)),
+      ...time,
+    });
+    const ms = performance.now() - began;
+    telemetry.count('HandlerMs', ms, messageType);
+    if (end.kind === 'committed' && !ending) watch.noteSuccess(began);
+    pace.note(ms, end.kind === 'committed');
+    const cut = end.kind === 'failure' && CAUSES[end.failure.cause].cut;
+    return cut && atMostOnce ? notRetried(end.failure.reason) : end;
+  }
+
+  #succeed(part: Job, nextTypes: readonly string[]): void {
+    const [first] = part;
+    this.#run.tally.add(first.ending ? 'failed' : 'handled', first, part.length);
+    this.#run.onNextTypes(nextTypes);
+  }
+
+  /** One lost lease undoes a whole batch. The release finds out which messages are still ours. */
+  #lose(part: Job): void {
+    if (part.length > 1) this.#lane.settler.release(part);
+    else this.#run.tally.lost(part[0]);
+    this.#leave(part);
+  }
+
+  /** Goes on without a part that did not commit. The later messages of its keys must not pass it, so they go back too. */
+  #leave(part: Job): void {
+    const { jobs, behind } = withoutKeysOf(part, this.#parts);
+    this.#lane.settler.release(behind);
+    this.#parts = jobs;
+    this.#unexplained = undefined;
+    this.#allCommitted = false;
+  }
+
+  async #tradeSlot(part: Job, reason: string): Promise<void> {
+    if (!(await this.#run.slots.trade(reason))) this.#run.unavailable ??= reason;
+    this.#parts.unshift(part);
+  }
+
+  #halve(part: Job, reason: string): void {
+    const fields = { ...aboutAll(part), reason };
+    this.#settings.telemetry.logger.info('A batch failed, so its halves run separately', fields);
+    this.#unexplained = reason;
+    this.#parts.unshift(...halve(part));
+  }
+
+  #release(part: Job, reason: string): void {
+    const { logger } = this.#settings.telemetry;
+    const fields = { ...aboutAll(part), reason };
+    logger.warn('An attempt was interrupted. It does not count towards the retry limit', fields);
+    this.#lane.settler.release(part);
+  }
+
+  /** Writes a failure that costs no attempt. A message that has failed before is never packed with others. */
+  #separate(messages: readonly ClaimedInboxMessage[], why: string): void {
+    const reason = `Its batch of ${this.#size} messages failed. ${why}`;
+    for (const message of messages)
+      this.#lane.settler.add({ message, reason, retryInSeconds: 0, refund: true });
+  }
+
+  async #hold(part: Job, failure: AttemptFailure): Promise<void> {
+    const { settler, throttle } = this.#lane;
+    this.#run.limited = true;
+    const failures = await throttle.hold(part, failure, this.#parts.length > 0 || this.#source.hasQueuedJobs);
+    for (const each of failures) settler.add(each);
+    settler.release(part.filter((message) => !failures.some((each) => each.message === message)));
+  }
+
+  /** The attempt is refunded, unless other messages have passed since this one last got `Unavailable`. */
+  #reportOutage(message: ClaimedInboxMessage, failure: AttemptFailure): void {
+    const { reason, stack } = failure;
+    const refund = !this.#lane.watch.blames(message, this.#source.claim.probe !== undefined);
+    if (refund) this.#source.noteOutage(reason);
+    const retryInSeconds = refund ? 0 : this.#waitAfter(message, failure);
+    this.#lane.settler.add({ message, reason, stack, retryInSeconds, unavailable: true, refund });
+  }
+
+  #charge(message: ClaimedInboxMessage, failure: AttemptFailure, move: 'retry' | 'fail'): void {
+    const { reason, stack } = failure;
+    const wait = this.#waitAfter(message, failure);
+    const retryInSeconds = move === 'retry' ? wait : undefined;
+    this.#lane.settler.add({ message, reason, stack, retryInSeconds, unavailable: false, refund: false });
+  }
+
+  /** The tries of `onFailed` start their backoff from the beginning. */
+  #waitAfter({ attempt, ending }: ClaimedInboxMessage, { retryAfterSeconds }: AttemptFailure): number {
+    return retryAfterSeconds ?? backoffSeconds(attempt - (ending?.finalAttempt ?? 0), this.#settings.retry);
+  }
+}
+
+function notRetried(reason: string): AttemptEnd<never> {
+  return failed('rejected', `The message was not retried, because onLeaseLost is 'fail'. ${reason}`);
+}
