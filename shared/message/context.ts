@@ -17,12 +17,12 @@ const INHERITED = { traceparent: 64, tracestate: 512, baggage: 8_192 };
 const storage = new AsyncLocalStorage<MessageContext>();
 
 /** Runs a handler so that `outbox.add` knows which message caused the new ones. */
-export function withMessageContext<Result>(cause: MessageContext, work: () => Result): Result {
-  return storage.run(cause, work);
+export function withMessageContext<Result>(context: MessageContext, work: () => Result): Result {
+  return storage.run(context, work);
 }
 
-/** The cause of what a batch adds: its highest hop count, and the trace and correlation id if all messages agree on them. */
-export function commonCause(
+/** What a batch passes on to the messages it adds: its highest hop count, and the trace and correlation id if all messages agree on them. */
+export function commonContext(
   messages: readonly { readonly headers: Headers; readonly correlationId: string | null }[],
 ): MessageContext {
   const common = (values: readonly (string | null | undefined)[]): string | undefined =>
@@ -38,14 +38,14 @@ export function commonCause(
 
 /** What a new message inherits. Oversized or unsendable values are left out, or a sender could make every `add` fail. */
 export function inherited(): MessageContext {
-  const cause = storage.getStore();
-  if (cause === undefined) return { headers: {} };
-  const headers: Record<string, string> = { [names.hops]: String(hopsOf(cause.headers) + 1) };
+  const context = storage.getStore();
+  if (context === undefined) return { headers: {} };
+  const headers: Record<string, string> = { [names.hops]: String(hopsOf(context.headers) + 1) };
   for (const [name, limit] of Object.entries(INHERITED)) {
-    const value = usable(cause.headers[name], limit);
+    const value = usable(context.headers[name], limit);
     if (value) headers[name] = value;
   }
-  return { headers, correlationId: usable(cause.correlationId, columns.correlationId) };
+  return { headers, correlationId: usable(context.correlationId, columns.correlationId) };
 }
 
 function usable(value: string | undefined, limit: number): string | undefined {

@@ -53,9 +53,8 @@ test('through outages, deaths and lost commit answers, each message is handled o
     };
     const options = {
       store: { ...instance.inbox, begin },
-      handler,
-      bind,
-      onFailed: () => ({ handler: compensate, bind }),
+      handler: bind(handler),
+      onFailed: () => bind(compensate),
       onFailedKey: 'skip',
       retry: { firstSeconds: 0 },
       deadline: Deadline.in(60_000),

@@ -75,9 +75,8 @@ async function handleFifo(world: RelayWorld, queue: LocalQueue): Promise<void> {
       retry: { firstSeconds: 0.05, factor: 1, maxSeconds: 0.05 },
       deadline: Deadline.in(60_000),
       batchSize: 100,
-      bind: (transaction) => ({ tx: transaction.tx, outbox: undefined }),
-      handler: async (message, { tx }) => {
-        await db.effects.write(tx, JSON.stringify(message.payload));
+      handler: async (message, { transaction }) => {
+        await db.effects.write(transaction.tx, JSON.stringify(message.payload));
         if (++attempts % 20 === 0) throw new Error('one in twenty');
       },
     });

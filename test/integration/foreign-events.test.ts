@@ -5,7 +5,6 @@ import { ingest as store } from '../../shared/inbox/sqs/ingest.ts';
 import { sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
 import type { Mapping } from '../../shared/message/envelope/mapping.ts';
 import type { SqsRecord } from '../../shared/message/envelope/record.ts';
-import { handlingOn } from '../support/engine/handling.ts';
 import { lambdaEngine } from '../support/engine/lambda.ts';
 import { receivingFunctions, recordOf } from '../support/engine/receiving.ts';
 import { recorder } from '../support/recorder.ts';
@@ -152,7 +151,7 @@ describe.each(['ingest', 'a consumer'])('%s', (kind) => {
       recorded.count(metric, value);
     };
     const all = { store: db.inbox, consumer: '', source: 's', telemetry: { ...recorded, count }, ...options };
-    const consumer = { bind: handlingOn(db).bind, handler: () => undefined, deadline: Deadline.in(60_000) };
+    const consumer = { handler: () => undefined, deadline: Deadline.in(60_000) };
     const response = await (kind === 'ingest'
       ? store(records, all)
       : consumeRecords(records, { ...consumer, ...all }));

@@ -6,7 +6,7 @@ import { type ConsumeOptions, consumeRecords } from '../../shared/inbox/sqs/cons
 import type { SqsRecord } from '../../shared/message/envelope/record.ts';
 import { hang, stopClock } from '../support/clock.ts';
 import { engine } from '../support/engine/engine.ts';
-import { handlingOn, type TestHandler, type TestOutbox } from '../support/engine/handling.ts';
+import { handlingOn, type TestHandler } from '../support/engine/handling.ts';
 import type { TestTx } from '../support/engine/test-engine.ts';
 import { odd } from '../support/odd.ts';
 import { recorder } from '../support/recorder.ts';
@@ -41,13 +41,12 @@ function record(
 const consume = async (
   records: readonly SqsRecord[],
   handler: TestHandler = write,
-  options: Partial<ConsumeOptions<unknown, TestTx, TestOutbox>> = {},
+  options: Partial<ConsumeOptions<unknown, TestTx>> = {},
 ) => {
   const { batchItemFailures } = await consumeRecords(records, {
     store: db.inbox,
     consumer: 'invoicing',
-    handler,
-    bind,
+    handler: bind(handler),
     deadline: Deadline.in(10_000),
     marginMs: 50,
     ...options,

@@ -28,8 +28,7 @@ function besideSlow(handle = write, options = {}) {
   };
   const shared = {
     store: db.inbox,
-    handler,
-    bind,
+    handler: bind(handler),
     parallelism: 2,
     deadline: Deadline.in(60_000),
     ...options,
@@ -126,8 +125,7 @@ test('a message that the end of the invocation interrupts is not started again i
   const report = await handleDue({
     store: db.inbox,
     messageType: 'a',
-    handler,
-    bind,
+    handler: bind(handler),
     parallelism: 1,
     ...time,
   });
@@ -152,7 +150,7 @@ test('a probe that fails keeps its type unavailable, also if an older message ha
   };
   const lane = { consumer: '', messageType: 'a' };
   const deadline = Deadline.in(60_000);
-  const run = handleDue({ ...lane, store: db.inbox, handler, bind, deadline, signal: stop.signal });
+  const run = handleDue({ ...lane, store: db.inbox, handler: bind(handler), deadline, signal: stop.signal });
   await started.promise;
   await db.inbox.markUnavailable(lane, { failures: 1, reason: 'seen elsewhere', retryInSeconds: 0 });
   await ingest(['probe']);

@@ -215,7 +215,12 @@ describe('a bad message fails alone', () => {
       const options = { ...defaults, store: db.inbox, maxRetries: 0, deadline, marginMs: 0 };
       for (let runs = 0; runs < 3; runs++) {
         leftMs = 60_000;
-        await handleDue({ ...options, batched: true, handler, bind, remembered: { slowestMs: 200 } });
+        await handleDue({
+          ...options,
+          batched: true,
+          handler: bind(handler),
+          remembered: { slowestMs: 200 },
+        });
       }
       expect(await unfinished()).toEqual([{ external_message_id: 'm0', state: 3, retry_count: 1 }]);
     },
@@ -234,10 +239,16 @@ describe('a bad message fails alone', () => {
       signal.throwIfAborted();
     };
     const time = { deadline: { remainingMs: () => leftMs }, marginMs: 0 };
-    const options = { ...defaults, ...time, store: db.inbox, bind: handlingOn(db).bind };
-    await handleDue({ ...options, batched: true, handler });
+    const options = {
+      ...defaults,
+      ...time,
+      store: db.inbox,
+      batched: true,
+      handler: handlingOn(db).bind(handler),
+    };
+    await handleDue(options);
     leftMs = 60_000;
-    await handleDue({ ...options, batched: true, handler });
+    await handleDue(options);
     expect(batches).toEqual([3, 1, 1, 1]);
   });
 });

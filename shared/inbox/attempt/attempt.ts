@@ -37,23 +37,34 @@ export interface AttemptOptions<Tx> extends ClassifyOptions {
 /** Ends a transaction whose work is done. */
 export type Finish<T> = () => Promise<Finished<T>>;
 
-/** The plain way to finish: with a commit or a rollback. */
-export function ending<T>(
-  transaction: Transaction<unknown>,
-  kind: 'committed' | 'undone',
-  value: T,
-): Finish<T> {
+/** Finishes with a commit. */
+export function commit<T>(transaction: Transaction<unknown>, value: T): Finish<T> {
   return async () => {
-    await (kind === 'committed' ? transaction.commit() : transaction.rollback());
-    return { kind, value };
+    await transaction.commit();
+    return { kind: 'committed', value };
   };
 }
 
-/** The work of an attempt. It calls `begin` once, when it needs the transaction, and returns how to end it. */
-export type AttemptWork<Tx, T> = (
-  begin: () => Promise<Transaction<Tx>>,
-  signal: AbortSignal,
-) => Promise<Finish<T>>;
+/** Finishes with a rollback that is no failure, as for a duplicate. */
+export function undo<T>(transaction: Transaction<unknown>, value: T): Finish<T> {
+  return async () => {
+    await transaction.rollback();
+    return { kind: 'undone', value };
+  };
+}
+
+/** What the work of an attempt gets. */
+export interface AttemptTools<Tx> {
+  /** Opens the transaction. Call it once. */
+  begin(): Promise<Transaction<Tx>>;
+  /** Aborted shortly before time runs out. */
+  readonly signal: AbortSignal;
+  /** Sets what happens once the transaction has committed, such as a wake. The action must not reject. */
+  afterCommit(action: () => Promise<void>): void;
+}
+
+/** The work of an attempt. It returns how to end its transaction. */
+export type AttemptWork<Tx, T> = (tools: AttemptTools<Tx>) => Promise<Finish<T>>;
 
 const MAX_RERUNS = 3;
 const NO_START = "The type's rate had no room for the message any more";
@@ -70,7 +81,9 @@ export async function transact<Tx, T>(
 ): Promise<AttemptEnd<T>> {
   const limit = Deadline.in(options.limitMs);
   for (let reruns = 0; ; reruns++) {
-    const end = await new Attempt<Tx, T>(options, limit).run(work);
+    const attempt = new Attempt<Tx, T>(options, limit);
+    const end = await attempt.run(work);
+    if (end.kind === 'committed') await attempt.afterCommit();
     if (end.kind !== 'failure' || end.failure.cause !== 'deadlock' || reruns === MAX_RERUNS) return end;
   }
 }
@@ -103,6 +116,7 @@ class Attempt<Tx, T> {
   #refused = false;
   /** What the work threw. */
   #thrown: AttemptFailure | undefined;
+  #afterCommit: (() => Promise<void>) | undefined;
 
   constructor(options: AttemptOptions<Tx>, limit: Deadline) {
     this.#options = options;
@@ -129,8 +143,19 @@ class Attempt<Tx, T> {
     }
   }
 
+  /** Runs what the work has left for after the commit. The attempt's time limit does not apply to it. */
+  async afterCommit(): Promise<void> {
+    await this.#afterCommit?.();
+  }
+
   async #work(work: AttemptWork<Tx, T>): Promise<AttemptEnd<T>> {
-    const finish = await work(() => this.#begin(), this.#stop.signal);
+    const finish = await work({
+      begin: () => this.#begin(),
+      signal: this.#stop.signal,
+      afterCommit: (action) => {
+        this.#afterCommit = action;
+      },
+    });
     if (this.#state === 'cut' || this.#endedInside()) return await this.#fail(undefined);
     this.#enter('committing');
     return await finish();

@@ -6,17 +6,14 @@ import { names } from '../../message/envelope/names.ts';
 import type { ReadMessage } from '../../message/envelope/read-message.ts';
 import { fifoGroupOf, type SqsRecord } from '../../message/envelope/record.ts';
 import { loopReason } from '../../message/hops.ts';
+import type { Message } from '../../message/message.ts';
 import { traced } from '../../message/trace.ts';
-import { type AttemptEnd, ending, processSpan, transact } from '../attempt/attempt.ts';
-import {
-  callHandler,
-  type Handling,
-  messageLogger,
-  readMessage,
-  type UnreadMessage,
-} from '../attempt/call.ts';
+import { type AttemptEnd, commit, processSpan, transact, undo } from '../attempt/attempt.ts';
+import { type Callback, callHandler } from '../attempt/call.ts';
 import { type AttemptFailure, CAUSES } from '../attempt/causes.ts';
 import type { ClassifyOptions } from '../attempt/classify.ts';
+import { messageLogger } from '../attempt/log-fields.ts';
+import { type Reading, readMessage, type UnreadMessage } from '../attempt/read.ts';
 import { fits, isFullTime, Slots } from '../attempt/slots.ts';
 import type { FullInboxStore } from '../store/store.ts';
 import { consumedFormerly } from './earlier-releases.ts';
@@ -38,10 +35,11 @@ export interface DelayedRecord {
 }
 
 /** A consumer that takes messages straight from a queue. */
-export interface ConsumeOptions<Payload, Tx, Outbox>
-  extends Handling<Payload, Tx, Outbox>,
+export interface ConsumeOptions<Payload, Tx>
+  extends Reading<Payload>,
     ReadOptions,
     Pick<ClassifyOptions, 'keepQueryValues'> {
+  readonly handler: Callback<Message<Payload>, Tx>;
   readonly store: Pick<
     FullInboxStore<Tx>,
     'begin' | 'reachable' | 'receive' | 'findReceipt' | 'differsFromReceipt'
@@ -77,9 +75,9 @@ interface Unfinished {
  * Handles each message once: its receipt commits with the handler's work, and a duplicate is acknowledged without
  * running. If a FIFO record stays on the queue, so does the rest of its group, and for the same time.
  */
-export async function consumeRecords<Payload, Tx, Outbox>(
+export async function consumeRecords<Payload, Tx>(
   records: readonly SqsRecord[],
-  options: ConsumeOptions<Payload, Tx, Outbox>,
+  options: ConsumeOptions<Payload, Tx>,
 ): Promise<SqsBatchResponse> {
   const { telemetry } = options;
   const consumer = new RecordConsumer(records, options);
@@ -98,10 +96,10 @@ export async function consumeRecords<Payload, Tx, Outbox>(
   return redeliver(records.filter((record) => unfinished.has(record)));
 }
 
-class RecordConsumer<Payload, Tx, Outbox> {
+class RecordConsumer<Payload, Tx> {
   /** Why the database is unavailable. Once this is set, no further record starts. */
   outage: string | undefined;
-  readonly #options: ConsumeOptions<Payload, Tx, Outbox>;
+  readonly #options: ConsumeOptions<Payload, Tx>;
   readonly #batch: Batch;
   readonly #fullMs: number;
   readonly #unfinished = new Map<SqsRecord, Unfinished>();
@@ -112,7 +110,7 @@ class RecordConsumer<Payload, Tx, Outbox> {
   /** Set once the handler has thrown `Throttled`. No further record starts, and each waits as long. */
   #hold: Unfinished | undefined;
 
-  constructor(records: readonly SqsRecord[], options: ConsumeOptions<Payload, Tx, Outbox>) {
+  constructor(records: readonly SqsRecord[], options: ConsumeOptions<Payload, Tx>) {
     this.#options = options;
     this.#batch = new Batch(options, () => `consumer:${options.consumer || 'default'}`);
     this.#fullMs = this.#remainingMs();
@@ -223,8 +221,8 @@ class RecordConsumer<Payload, Tx, Outbox> {
     return unfinished;
   }
 
-  async #attempt(record: SqsRecord, read: ReadMessage): Promise<AttemptEnd<Skipped | undefined>> {
-    const { store, consumer, keepQueryValues } = this.#options;
+  #attempt(record: SqsRecord, read: ReadMessage): Promise<AttemptEnd<Skipped | undefined>> {
+    const { store, consumer, handler, keepQueryValues } = this.#options;
     const { signal = new AbortController().signal, drainMs = defaults.drainSeconds * 1000 } = this.#options;
     const source = this.#options.source ?? read.headers[names.source] ?? '';
     const content = digestOfList(read.messageType, read.payload);
@@ -237,27 +235,20 @@ class RecordConsumer<Payload, Tx, Outbox> {
       limitMs: this.#remainingMs(),
       fullTime: isFullTime(this.#remainingMs(), this.#fullMs),
     };
-    let committed: (() => Promise<void>) | undefined;
-    const end = await transact<Tx, Skipped | undefined>(limits, async (begin, timeUp) => {
+    return transact<Tx, Skipped | undefined>(limits, async ({ begin, ...tools }) => {
       const transaction = await begin();
       if (!(await store.receive(transaction, receipt))) {
         const differs = await store.differsFromReceipt(transaction, receipt);
-        return ending(transaction, 'undone', differs ? 'DuplicatesThatDiffer' : 'Duplicates');
+        return undo(transaction, differs ? 'DuplicatesThatDiffer' : 'Duplicates');
       }
       if (await consumedFormerly(store, transaction, this.#options, read))
-        return ending(transaction, 'undone', 'Duplicates');
+        return undo(transaction, 'Duplicates');
       const message = await readMessage<Payload>(toUnread(record, read, source), this.#options);
       const logger = messageLogger(this.#batch.telemetry.logger, message);
-      const tools = {
-        cause: { headers: read.headers, correlationId: message.correlationId },
-        signal: timeUp,
-        logger,
-      };
-      committed = await callHandler(this.#options, transaction, message, tools);
-      return ending(transaction, 'committed', undefined);
+      const context = { headers: read.headers, correlationId: message.correlationId };
+      await callHandler(context, () => handler(message, { ...tools, transaction, logger }));
+      return commit(transaction, undefined);
     });
-    if (end.kind === 'committed') await committed?.();
-    return end;
   }
 }
 

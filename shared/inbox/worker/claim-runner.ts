@@ -10,9 +10,9 @@ const REPORT_WITHIN_MS = 1_000;
  * Takes the messages of one claim to their outcomes. It packs them into jobs, and gives each job to a `JobRunner` when a
  * slot is free. Then it stores what they showed about a service's outage.
  */
-export class ClaimRunner<Payload, Tx, Outbox> implements JobSource {
+export class ClaimRunner<Payload, Tx> implements JobSource {
   readonly claim: Leased;
-  readonly #settings: HandleSettings<Payload, Tx, Outbox>;
+  readonly #settings: HandleSettings<Payload, Tx>;
   readonly #run: Run;
   readonly #lane: LaneState;
   readonly #reportNow = Promise.withResolvers<unknown>();
@@ -20,7 +20,7 @@ export class ClaimRunner<Payload, Tx, Outbox> implements JobSource {
   #attempted = false;
   #queued = 0;
 
-  constructor(settings: HandleSettings<Payload, Tx, Outbox>, run: Run, lane: LaneState, claim: Leased) {
+  constructor(settings: HandleSettings<Payload, Tx>, run: Run, lane: LaneState, claim: Leased) {
     this.#settings = settings;
     this.#run = run;
     this.#lane = lane;

@@ -24,8 +24,8 @@ export interface HandlingReport extends Readonly<Counts> {
  * other slots work on. The first type's `parallelism`, `telemetry` and `wake` serve the whole run. Rejects only when it
  * holds no lease.
  */
-export async function handleDue<Payload, Tx, Outbox>(
-  ...types: readonly HandleOptions<Payload, Tx, Outbox>[]
+export async function handleDue<Payload, Tx>(
+  ...types: readonly HandleOptions<Payload, Tx>[]
 ): Promise<HandlingReport> {
   const settings = types.map(withDefaults);
   const [first] = settings;

@@ -1,4 +1,4 @@
-import { commonCause } from '../../message/context.ts';
+import { commonContext } from '../../message/context.ts';
 import { asSent } from '../../message/envelope/earlier-releases.ts';
 import { senderIdOf } from '../../message/envelope/names.ts';
 import type { Message } from '../../message/message.ts';
@@ -6,21 +6,16 @@ import type { Transaction } from '../../transaction/transaction.ts';
 import {
   type AttemptEnd,
   type AttemptOptions,
-  ending,
+  commit,
   type Finish,
   processSpan,
   transact,
+  undo,
 } from '../attempt/attempt.ts';
-import {
-  type Callback,
-  callHandler,
-  messageLogger,
-  type Reading,
-  readMessage,
-  type UnreadMessage,
-  withFields,
-} from '../attempt/call.ts';
-import type { Marked } from '../store/store.ts';
+import { type Call, callHandler } from '../attempt/call.ts';
+import { withFields } from '../attempt/log-fields.ts';
+import { readLeniently, readMessage } from '../attempt/read.ts';
+import type { ClaimedInboxMessage, Marked } from '../store/store.ts';
 import type { Job } from './jobs.ts';
 import type { HandleSettings } from './options.ts';
 import { aboutAll } from './tally.ts';
@@ -32,68 +27,61 @@ type NextTypes = readonly string[];
  * Runs the handler and marks its messages Processed, or, once the handler has given up on a message, runs `onFailed` and
  * marks it Failed. The writes and the marks commit together. `undone` means that a lease was lost. Never rejects.
  */
-export function handleMessages<Payload, Tx, Outbox>(
+export function attemptJob<Payload, Tx>(
   job: Job,
-  settings: HandleSettings<Payload, Tx, Outbox>,
+  settings: HandleSettings<Payload, Tx>,
   limits: AttemptOptions<Tx>,
 ): Promise<AttemptEnd<NextTypes>> {
-  const { telemetry, onFailed, bind } = settings;
-  const first = asSent(job[0]);
-  const sent = [first, ...job.slice(1).map(asSent)];
-
-  async function run<Input>(
-    read: () => Promise<readonly [Input, Callback<Input, Tx, Outbox>]>,
-    attempt: number,
-  ) {
-    let committed: (() => Promise<void>) | undefined;
-    const end = await transact<Tx, NextTypes>(limits, async (begin, signal) => {
-      // Read first, so that an invalid payload costs no transaction.
-      const [input, callback] = await read();
-      const transaction = await begin();
-      const logger =
-        job.length > 1
-          ? withFields(telemetry.logger, aboutAll(job))
-          : messageLogger(telemetry.logger, { ...first, id: senderIdOf(first), attempt }, first.rowId);
-      committed = await callHandler(callback, transaction, input, {
-        cause: commonCause(sent),
-        signal,
-        logger,
-      });
-      return await mark(job, settings, transaction);
-    });
-    if (end.kind === 'committed') await committed?.();
-    return end;
-  }
-
-  async function readAll(): Promise<Message<Payload>[]> {
-    const messages: Message<Payload>[] = [];
-    for (const message of sent) messages.push(await readMessage(message, settings));
-    return messages;
-  }
-
+  const first = asSeen(job[0]);
+  const seen: Job = [first, ...job.slice(1).map(asSeen)];
   const subject = () => ({
     destination: first.messageType,
     consumer: first.consumer,
-    messages: sent.map((message) => ({ ...message, id: senderIdOf(message) })),
+    messages: seen.map((message) => ({ ...message, id: senderIdOf(message) })),
   });
-  return processSpan(subject, () => {
-    if (first.ending) {
-      const { finalAttempt: attempt, reason } = first.ending;
-      return run(async () => {
-        const { message, valid } = await readLeniently({ ...first, attempt }, settings);
-        // A deployment may have removed the callback since the handler gave up.
-        return [message, onFailed?.({ reason, valid }) ?? { handler: () => undefined, bind }];
-      }, attempt);
-    }
-    if (settings.batched) return run(async () => [await readAll(), settings], first.attempt);
-    return run(async () => [await readMessage(first, settings), settings], first.attempt);
-  });
+  return processSpan(subject, () =>
+    transact<Tx, NextTypes>(limits, async ({ begin, signal, afterCommit }) => {
+      // Read first, so that an invalid payload costs no transaction.
+      const callback = await read(seen, settings);
+      const transaction = await begin();
+      const logger = withFields(settings.telemetry.logger, aboutAll(seen));
+      await callHandler(commonContext(seen), () => callback({ transaction, signal, logger, afterCommit }));
+      return await mark(job, settings, transaction);
+    }),
+  );
+}
+
+/** A message as the application sees it. `onFailed` gets the number of the handler's last attempt, not of its own try. */
+function asSeen(message: ClaimedInboxMessage): ClaimedInboxMessage {
+  const sent = asSent(message);
+  return sent.ending ? { ...sent, attempt: sent.ending.finalAttempt } : sent;
+}
+
+/** Reads the payloads, and returns the application's code with its input filled in. Throws `Rejected`. */
+async function read<Payload, Tx>(
+  job: Job,
+  settings: HandleSettings<Payload, Tx>,
+): Promise<(call: Call<Tx>) => unknown> {
+  const [first] = job;
+  if (first.ending) {
+    const { message, valid } = await readLeniently(first, settings);
+    // A deployment may have removed the hook since the handler gave up.
+    const onFailed = settings.onFailed?.({ reason: first.ending.reason, valid });
+    return (call) => onFailed?.(message, call);
+  }
+  if (!settings.batched) {
+    const message = await readMessage(first, settings);
+    return (call) => settings.handler(message, call);
+  }
+  const messages: Message<Payload>[] = [];
+  for (const message of job) messages.push(await readMessage(message, settings));
+  return (call) => settings.handler(messages, call);
 }
 
 /** Marks the messages, unless the store can do that along with the commit. */
-async function mark<Payload, Tx, Outbox>(
+async function mark<Payload, Tx>(
   job: Job,
-  settings: HandleSettings<Payload, Tx, Outbox>,
+  settings: HandleSettings<Payload, Tx>,
   transaction: Transaction<Tx>,
 ): Promise<Finish<NextTypes>> {
   const { store } = settings;
@@ -109,24 +97,8 @@ async function mark<Payload, Tx, Outbox>(
     const marked: Marked | undefined = message.ending
       ? await store.markEnded(transaction, message, settings)
       : await store.markProcessed(transaction, message);
-    if (!marked) return ending(transaction, 'undone', []);
+    if (!marked) return undo(transaction, []);
     nextTypes.push(...marked.nextTypes);
   }
-  return ending(transaction, 'committed', nextTypes);
-}
-
-/** The payload as the handler got it. If that fails, the plain JSON, and if that fails too, the text. */
-async function readLeniently(
-  unread: UnreadMessage,
-  options: Reading<unknown>,
-): Promise<{ readonly message: Message; readonly valid: boolean }> {
-  try {
-    return { message: await readMessage(unread, options), valid: true };
-  } catch {
-    const { raw, largeIntegers = 'string' } = options;
-    const message = await readMessage(unread, { raw, largeIntegers }).catch(() =>
-      readMessage(unread, { raw: true }),
-    );
-    return { message, valid: false };
-  }
+  return commit(transaction, nextTypes);
 }

@@ -3,7 +3,7 @@ import { type AttemptEnd, failed } from '../attempt/attempt.ts';
 import { type AttemptFailure, CAUSES, moveAfter } from '../attempt/causes.ts';
 import { fits, isFullTime } from '../attempt/slots.ts';
 import type { ClaimedInboxMessage, ClaimResult } from '../store/store.ts';
-import { handleMessages } from './job-attempt.ts';
+import { attemptJob } from './job-attempt.ts';
 import { cutByHops, halve, type Job, withoutKeysOf } from './jobs.ts';
 import type { Allowance } from './limits/allowance.ts';
 import type { Throttle } from './limits/throttle.ts';
@@ -53,8 +53,8 @@ export interface JobSource {
  * Takes one job to its outcomes, in its slot. It makes an attempt, and after a failure the move that `causes.ts` names.
  * A batch falls into parts as it is halved, and they run one after the other.
  */
-export class JobRunner<Payload, Tx, Outbox> {
-  readonly #settings: HandleSettings<Payload, Tx, Outbox>;
+export class JobRunner<Payload, Tx> {
+  readonly #settings: HandleSettings<Payload, Tx>;
   readonly #run: Run;
   readonly #lane: LaneState;
   readonly #source: JobSource;
@@ -66,13 +66,7 @@ export class JobRunner<Payload, Tx, Outbox> {
   #unexplained: string | undefined;
   #allCommitted = true;
 
-  constructor(
-    settings: HandleSettings<Payload, Tx, Outbox>,
-    run: Run,
-    lane: LaneState,
-    source: JobSource,
-    job: Job,
-  ) {
+  constructor(settings: HandleSettings<Payload, Tx>, run: Run, lane: LaneState, source: JobSource, job: Job) {
     this.#settings = settings;
     this.#run = run;
     this.#lane = lane;
@@ -158,7 +152,7 @@ export class JobRunner<Payload, Tx, Outbox> {
     if (alone && atMostOnce) return notRetried('The lease expired before the handler finished');
     const began = performance.now();
     const time = { limitMs: leftMs(), fullTime: isFullTime(leftMs(), this.#run.fullMs), signal, drainMs };
-    const end = await handleMessages(part, this.#settings, {
+    const end = await attemptJob(part, this.#settings, {
       store,
       isUnavailable,
       keepQueryValues,

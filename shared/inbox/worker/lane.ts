@@ -31,8 +31,8 @@ const POLL_MS = defaults.pollSeconds * 1000;
 const QUICK_MS = 1_000;
 
 /** Decides when one type claims and how much, during one run. A `ClaimRunner` handles what it has claimed. */
-export class LaneRunner<Payload, Tx, Outbox> {
-  readonly #settings: HandleSettings<Payload, Tx, Outbox>;
+export class LaneRunner<Payload, Tx> {
+  readonly #settings: HandleSettings<Payload, Tx>;
   readonly #run: Run;
   readonly #state: LaneState;
   #supply: Supply = 'due';
@@ -48,7 +48,7 @@ export class LaneRunner<Payload, Tx, Outbox> {
   /** The last claim failed. It is repeated at the next poll, or when nothing else runs. */
   #failed = false;
 
-  constructor(settings: HandleSettings<Payload, Tx, Outbox>, run: Run) {
+  constructor(settings: HandleSettings<Payload, Tx>, run: Run) {
     this.#settings = settings;
     this.#run = run;
     const { store, consumer, messageType, rate } = settings;

@@ -4,8 +4,9 @@ import { defaults } from '../../core/defaults.ts';
 import { silent, type Telemetry } from '../../core/telemetry.ts';
 import type { Message } from '../../message/message.ts';
 import type { OnFailedKey } from '../../outbox/store/store.ts';
-import type { Callback, Handling } from '../attempt/call.ts';
+import type { Callback } from '../attempt/call.ts';
 import type { ClassifyOptions } from '../attempt/classify.ts';
+import type { Reading } from '../attempt/read.ts';
 import type { FullInboxStore, Rate } from '../store/store.ts';
 import type { Remembered } from './pace.ts';
 import type { KeepLeased } from './renewal.ts';
@@ -44,20 +45,18 @@ export interface HandlingPolicy extends ClassifyOptions {
 }
 
 /** How one type is handled: message by message, or with up to `batchSize` messages in one transaction. */
-export type HandleOptions<Payload, Tx, Outbox> = TypeOptions<Payload, Tx, Outbox> &
+export type HandleOptions<Payload, Tx> = TypeOptions<Payload, Tx> &
   (
-    | ({ readonly batched?: undefined } & Callback<Message<Payload>, Tx, Outbox>)
-    | ({ readonly batched: true } & Callback<Message<Payload>[], Tx, Outbox>)
+    | { readonly batched?: undefined; readonly handler: Callback<Message<Payload>, Tx> }
+    | { readonly batched: true; readonly handler: Callback<Message<Payload>[], Tx> }
   );
 
-interface TypeOptions<Payload, Tx, Outbox>
-  extends Omit<Handling<Payload, Tx, Outbox>, 'handler'>,
-    HandlingPolicy {
+interface TypeOptions<Payload, Tx> extends Reading<Payload>, HandlingPolicy {
   readonly store: FullInboxStore<Tx>;
   readonly messageType: string;
   readonly consumer?: string;
   /** Makes the callback that runs in the transaction that marks a message Failed. */
-  readonly onFailed?: ((ending: Ending) => Callback<Message, Tx, Outbox>) | undefined;
+  readonly onFailed?: ((ending: Ending) => Callback<Message, Tx>) | undefined;
   /** The most payload bytes in one claim. */
   readonly maxBytes?: number;
   /** A message's lease. Without `keepLeased`, it also limits its handler's time. */
@@ -78,10 +77,10 @@ interface TypeOptions<Payload, Tx, Outbox>
 }
 
 /** Options with their defaults filled in. */
-export type HandleSettings<Payload, Tx, Outbox> = ReturnType<typeof withDefaults<Payload, Tx, Outbox>>;
+export type HandleSettings<Payload, Tx> = ReturnType<typeof withDefaults<Payload, Tx>>;
 
 /** Fills in the defaults. */
-export function withDefaults<Payload, Tx, Outbox>(options: HandleOptions<Payload, Tx, Outbox>) {
+export function withDefaults<Payload, Tx>(options: HandleOptions<Payload, Tx>) {
   return {
     consumer: '',
     maxBytes: defaults.claimBytes,

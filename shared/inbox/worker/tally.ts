@@ -1,6 +1,6 @@
 import type { MetricName, Telemetry } from '../../core/telemetry.ts';
 import { senderIdOf } from '../../message/envelope/names.ts';
-import { identityFields } from '../attempt/call.ts';
+import { identityFields } from '../attempt/log-fields.ts';
 import { nextStep } from '../store/settle.ts';
 import type { ClaimedInboxMessage, FailedHandling, FailurePolicy } from '../store/store.ts';
 import type { Job } from './jobs.ts';

@@ -22,7 +22,6 @@ import {
 } from '../runtime/wake-event.ts';
 import type { Settings } from '../settings/environment.ts';
 import { type BindOptions, boundHandler, type GivenHandler } from '../transaction/bound-handler.ts';
-import type { BoundOutbox } from '../transaction/bound-outbox.ts';
 import {
   type DefinedType,
   type HandlerDefinition,
@@ -155,7 +154,7 @@ function bindTypes<Tx>(
   { engine, types, settings, connections, consumer, parallelism }: Started<Tx>,
   { deadline, signal, telemetry, onHost }: Invocation,
   wake: (types: readonly string[]) => Promise<void>,
-): HandleOptions<unknown, Tx, BoundOutbox>[] {
+): HandleOptions<unknown, Tx>[] {
   const relay = relayWaker(settings, telemetry.logger);
   const wakers = inboxWakers(settings, telemetry.logger);
   const binding = { engine, connections, telemetry, wakers, consumer, wake: async () => relay?.wake() };
@@ -181,8 +180,8 @@ function bindTypes<Tx>(
       ...type,
       ...shared,
       ...(type.batched
-        ? { batched: true, ...bind(type.handle) }
-        : { batched: undefined, ...bind(type.handle) }),
+        ? { batched: true, handler: bind(type.handle) }
+        : { batched: undefined, handler: bind(type.handle) }),
       onFailed:
         onFailed &&
         ((ending) => bind((message: Message, context) => onFailed(message, { ...context, ...ending }))),

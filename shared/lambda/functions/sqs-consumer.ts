@@ -103,7 +103,7 @@ export function sqsConsumerFor<Tx>(
         const wake = async () => relay?.wake();
         const { messages, schema, raw, largeIntegers, keepQueryValues, serializeKeys } = options;
         return await consumeRecords(records, {
-          ...boundHandler({
+          handler: boundHandler({
             engine,
             connections,
             telemetry,

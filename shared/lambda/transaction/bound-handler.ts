@@ -1,14 +1,25 @@
 import { ConfigurationError } from '../../core/errors.ts';
-import type { Telemetry } from '../../core/telemetry.ts';
-import type { BoundTransaction, Callback, HandlerTools } from '../../inbox/attempt/call.ts';
+import type { Logger, Telemetry } from '../../core/telemetry.ts';
+import type { Callback } from '../../inbox/attempt/call.ts';
 import type { ThrowsFailures } from '../../inbox/attempt/returned.ts';
 import type { Catalogue, MessageOf } from '../../message/catalogue.ts';
 import type { Message } from '../../message/message.ts';
 import { TransactionScope } from '../../transaction/scope.ts';
-import type { Transaction } from '../../transaction/transaction.ts';
 import type { EngineConnections, InboxConnections, InboxEngine } from '../runtime/engine.ts';
-import { type BoundBoxes, type BoundInbox, bindBoxes, bindInbox, type InboxBinding } from './bound-boxes.ts';
+import { type BoundInbox, bindBoxes, bindInbox, type InboxBinding } from './bound-boxes.ts';
 import type { BoundOutbox, FullBoundOutbox } from './bound-outbox.ts';
+
+/** What a handler gets besides its message. */
+export interface HandlerTools<Tx, Outbox> {
+  /** The transaction that commits with the message's Processed mark, or not at all. */
+  readonly tx: Tx;
+  /** Adds messages in that transaction. */
+  readonly outbox: Outbox;
+  /** Aborted shortly before time runs out. Pass it to slow calls. */
+  readonly signal: AbortSignal;
+  /** Names the message in each line. */
+  readonly logger: Logger;
+}
 
 /** A handler's second argument. */
 export interface HandlerContextOf<Tx, Messages extends Catalogue = Catalogue>
@@ -66,41 +77,29 @@ const refuse = async (): Promise<never> => {
 const noOutbox = (): FullBoundOutbox => ({ add: refuse, cancel: refuse });
 
 /** The handler as the inbox calls it: with the driver's transaction guarded, and both boxes bound to it. */
-export function boundHandler<Input, Tx>(options: BindOptions<Input, Tx>): Callback<Input, Tx, BoundOutbox> {
+export function boundHandler<Input, Tx>(options: BindOptions<Input, Tx>): Callback<Input, Tx> {
   const { engine, connections, handler, ...producing } = options;
   const { lazy } = engine;
+  // Your own store hands over its `tx` as it is, and has no outbox that Relaybox could write to.
   if (!lazy || !('producer' in connections)) {
-    const boxes = new WeakMap<BoundOutbox, BoundBoxes>();
-    return {
-      bind(transaction) {
-        const { inbox, committed } = bindInbox((rows) => connections.inbox.add(transaction, rows), producing);
-        const outbox = noOutbox();
-        boxes.set(outbox, { outbox, inbox });
-        return { tx: transaction.tx, outbox, committed };
-      },
-      handler: (message, tools) => handler(message, { ...tools, ...(boxes.get(tools.outbox) as BoundBoxes) }),
+    return (input, { transaction, signal, logger, afterCommit }) => {
+      const { inbox, committed } = bindInbox((rows) => connections.inbox.add(transaction, rows), producing);
+      afterCommit(committed);
+      return handler(input, { tx: transaction.tx, outbox: noOutbox(), signal, logger, inbox });
     };
   }
-  type Bound = BoundBoxes & { readonly scope: TransactionScope<Tx> };
-  const bound = new WeakMap<BoundOutbox, Bound>();
-  return {
-    bind(transaction: Transaction<Tx>): BoundTransaction<Tx, BoundOutbox> {
-      const scope = new TransactionScope(() => transaction);
-      const { tx, nesting } = lazy(scope);
-      const { outbox, inbox, committed } = bindBoxes({ scope, nesting }, connections, producing);
-      bound.set(outbox, { scope, outbox, inbox });
-      return { tx, outbox, committed };
-    },
-    async handler(message, tools) {
-      const { scope, ...boxes } = bound.get(tools.outbox) as Bound;
-      try {
-        const returned = await handler(message, { ...tools, ...boxes });
-        const incomplete = await scope.finish();
-        if (incomplete) throw incomplete;
-        return returned;
-      } finally {
-        scope.close('the handler has thrown an error');
-      }
-    },
+  return async (input, { transaction, signal, logger, afterCommit }) => {
+    const scope = new TransactionScope(() => transaction);
+    const { tx, nesting } = lazy(scope);
+    const { outbox, inbox, committed } = bindBoxes({ scope, nesting }, connections, producing);
+    afterCommit(committed);
+    try {
+      const returned = await handler(input, { tx, outbox, signal, logger, inbox });
+      const incomplete = await scope.finish();
+      if (incomplete) throw incomplete;
+      return returned;
+    } finally {
+      scope.close('the handler has thrown an error');
+    }
   };
 }

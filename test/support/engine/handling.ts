@@ -1,12 +1,13 @@
 import { Deadline } from '../../../shared/core/deadline.ts';
-import type { BoundTransaction, MessageHandler } from '../../../shared/inbox/attempt/call.ts';
+import type { Callback } from '../../../shared/inbox/attempt/call.ts';
 import type { FullInboxStore } from '../../../shared/inbox/store/store.ts';
 import {
   type HandleOptions,
   type HandlingReport,
   handleDue,
 } from '../../../shared/inbox/worker/handle-due.ts';
-import type { AddResult, NewMessage } from '../../../shared/message/message.ts';
+import type { HandlerTools } from '../../../shared/lambda/transaction/bound-handler.ts';
+import type { AddResult, Message, NewMessage } from '../../../shared/message/message.ts';
 import type { Transaction } from '../../../shared/transaction/transaction.ts';
 import type { EngineDatabase, TestTx } from './test-engine.ts';
 
@@ -15,13 +16,14 @@ export interface TestOutbox {
   add(message: NewMessage): Promise<AddResult>;
 }
 
-export type TestHandler<Payload = unknown> = MessageHandler<Payload, TestTx, TestOutbox>;
-type Options<Payload> = Partial<HandleOptions<Payload, TestTx, TestOutbox>>;
+type Handler<Input> = (input: Input, tools: HandlerTools<TestTx, TestOutbox>) => unknown;
+export type TestHandler<Payload = unknown> = Handler<Message<Payload>>;
+type Options<Payload> = Partial<HandleOptions<Payload, TestTx>>;
 
 /** What tests of handling need, over one database. */
 export interface Handling {
   /** Gives a handler the transaction and an outbox bound to it, as the Lambda layer does. */
-  bind(transaction: Transaction<TestTx>): BoundTransaction<TestTx, TestOutbox>;
+  bind<Input>(handler: Handler<Input>): Callback<Input, TestTx>;
   /** Handles what is due of `order.placed` in a store, with short margins and retries at once. */
   handlerOf(
     store: FullInboxStore<TestTx>,
@@ -34,20 +36,21 @@ export interface Handling {
 }
 
 export function handlingOn(db: EngineDatabase): Handling {
-  const bind: Handling['bind'] = (transaction) => ({
-    tx: transaction.tx,
-    outbox: { add: (message) => db.producer.add(transaction.executor, message) },
-  });
+  const bind: Handling['bind'] =
+    (handler) =>
+    (input, { transaction, signal, logger }) => {
+      const outbox: TestOutbox = { add: (message) => db.producer.add(transaction.executor, message) };
+      return handler(input, { tx: transaction.tx, outbox, signal, logger });
+    };
   return {
     bind,
     handlerOf:
       (store) =>
       async <Payload>(handler: TestHandler<Payload>, options: Options<Payload> = {}) =>
-        await handleDue<Payload, TestTx, TestOutbox>({
+        await handleDue<Payload, TestTx>({
           store,
           messageType: 'order.placed',
-          handler,
-          bind,
+          handler: bind(handler),
           retry: { firstSeconds: 0, factor: 1, maxSeconds: 0 },
           deadline: Deadline.in(20_000),
           marginMs: 50,

@@ -1,0 +1,28 @@
+import type { Logger } from '../../core/telemetry.ts';
+import { storable } from '../../core/text.ts';
+import { columns } from '../../message/limits.ts';
+import type { Message } from '../../message/message.ts';
+
+type Identity = Pick<Message, 'id' | 'source' | 'messageType' | 'attempt'>;
+
+/** The log fields that identify a message. `rowId` is what `relaybox show` takes. */
+export function identityFields({ id, source, messageType, attempt }: Identity, rowId: string | undefined) {
+  // A CloudEvent's id and source may have any length.
+  const cut = (text: string) => storable(text, columns.externalMessageId);
+  return { ...(rowId && { rowId }), source: cut(source), messageId: cut(id), messageType, attempt };
+}
+
+/** A logger that identifies the message in every line. */
+export function messageLogger(logger: Logger, message: Identity, rowId?: string): Logger {
+  return withFields(logger, identityFields(message, rowId));
+}
+
+/** A logger that adds these fields to every line. */
+export function withFields(logger: Logger, about: Record<string, unknown>): Logger {
+  return {
+    debug: (text, fields) => logger.debug(text, { ...about, ...fields }),
+    info: (text, fields) => logger.info(text, { ...about, ...fields }),
+    warn: (text, fields) => logger.warn(text, { ...about, ...fields }),
+    error: (text, fields) => logger.error(text, { ...about, ...fields }),
+  };
+}
