@@ -150,3 +150,13 @@ export function readWake(body: string): Wake | undefined {
 function isCount(value: unknown): value is number {
   return typeof value === 'number' && Number.isSafeInteger(value) && value > 0;
 }
+
+/** The `wake()` of an outbox or inbox. `send` may be the application's own, so this waits only briefly, and never rejects. */
+export async function tryToWake(whom: string, send: () => Promise<void>, logger: Logger): Promise<void> {
+  const sent = (async () => await send())().catch((error: unknown) => {
+    logger.warn(`Could not wake ${whom}. The next sweep will pick up the messages`, {
+      reason: errorText(error),
+    });
+  });
+  await waitBriefly(defaults.wakeTimeoutMs, sent);
+}

@@ -1,21 +1,16 @@
 import * as v from 'valibot';
-import { defaults } from '../../core/defaults.ts';
-import { errorText } from '../../core/error-text.ts';
-import { MessageRefused } from '../../core/errors.ts';
 import { callable, fields, optional, readInput, withoutStrays } from '../../core/input.ts';
 import type { TableNames } from '../../core/tables.ts';
 import { silent, type Telemetry } from '../../core/telemetry.ts';
-import { waitBriefly } from '../../core/time-limit.ts';
+import { type Add, addAll, inheritedWith, oneOrMany } from '../../message/add.ts';
 import type { Catalogue } from '../../message/catalogue.ts';
-import { inherited } from '../../message/context.ts';
 import type { NewInboxMessage, NewInboxMessageOf } from '../../message/inbox-message.ts';
-import { contentBytes, sizes } from '../../message/limits.ts';
+import { contentBytes } from '../../message/limits.ts';
 import type { AddResult } from '../../message/message.ts';
-import { applyCatalogue, catalogue, checkStoredForm } from '../../message/schema.ts';
-import { type Add, refuseOver } from '../../outbox/producer.ts';
+import { applyCatalogue, catalogue } from '../../message/schema.ts';
 import { inboxWakers, wakeQueuesFromEnvironment } from '../../publish/inbox-wakers.ts';
 import { invocationTraceparent } from '../../publish/traceparent.ts';
-import { wakeTypes } from '../../publish/waker.ts';
+import { tryToWake, wakeTypes } from '../../publish/waker.ts';
 import type { NewInboxRow } from '../store/store.ts';
 import { toInboxRow } from './row.ts';
 
@@ -50,47 +45,27 @@ export interface AddOptions extends Pick<InboxOptions, 'messages' | 'traceparent
   added?(row: NewInboxRow): void;
 }
 
-const MAX_ROWS = 1_000;
-
 /** `inbox.add`. It checks every message before it writes any. */
-export async function addToInbox(
+export function addToInbox(
   insert: InsertInbox,
   given: NewInboxMessage | readonly NewInboxMessage[],
   options: AddOptions,
 ): Promise<AddResult | AddResult[] | undefined> {
-  const results: AddResult[] = [];
-  for (const chunk of chunks(await toRows(Array.isArray(given) ? given : [given], options))) {
-    const fresh = await insert(chunk);
-    for (const [index, row] of chunk.entries()) {
-      results.push({ id: row.externalMessageId, added: fresh[index] === true });
-      if (fresh[index]) options.added?.(row);
-    }
-  }
-  return Array.isArray(given) ? results : results[0];
-}
-
-async function toRows(messages: readonly NewInboxMessage[], options: AddOptions): Promise<NewInboxRow[]> {
-  const traceparent = (options.traceparent ?? (() => invocationTraceparent(process.env)))();
-  const { headers, correlationId } = inherited();
-  const cause = { correlationId, headers: { ...(traceparent !== undefined && { traceparent }), ...headers } };
-  refuseOver(sizes.messages, messages.length, 'messages', 'messages in one add');
-  const rows: NewInboxRow[] = [];
-  let bytes = 0;
-  try {
-    for (const given of messages) {
-      const message = options.messages ? await withCatalogue(options.messages, given) : given;
-      const row = toInboxRow(message, cause, options.consumer);
-      if (options.messages) await checkStoredForm(options.messages, row);
-      bytes += contentBytes(row);
-      refuseOver(sizes.addedBytes, bytes, 'messages', 'bytes of payload in one add');
-      rows.push(row);
-    }
-    return rows;
-  } catch (error) {
-    if (messages.length === 1 || !(error instanceof MessageRefused)) throw error;
-    const place = `message ${rows.length + 1} of ${messages.length}`;
-    throw new MessageRefused(error.field, error.limit, `${error.actual} (${place})`);
-  }
+  const traceparent = options.traceparent ?? (() => invocationTraceparent(process.env));
+  return oneOrMany(given, (messages) => {
+    const context = inheritedWith(traceparent());
+    return addAll<NewInboxMessage, NewInboxRow>(messages, {
+      messages: options.messages,
+      complete: withCatalogue,
+      toRow: (message) => toInboxRow(message, context, options.consumer),
+      bytesOf: contentBytes,
+      async insert(rows) {
+        const fresh = await insert(rows);
+        for (const [index, row] of rows.entries()) if (fresh[index]) options.added?.(row);
+        return rows.map((row, index) => ({ id: row.externalMessageId, added: fresh[index] === true }));
+      },
+    });
+  });
 }
 
 /** A definition's destination concerns only the outbox. */
@@ -100,21 +75,6 @@ async function withCatalogue(messages: Catalogue, message: NewInboxMessage): Pro
     message as NewInboxMessage & { destination: never },
   );
   return { ...message, ...(partitionKey !== undefined && { partitionKey }) };
-}
-
-function* chunks(rows: readonly NewInboxRow[]): Generator<NewInboxRow[]> {
-  let chunk: NewInboxRow[] = [];
-  let bytes = 0;
-  for (const row of rows) {
-    const size = contentBytes(row);
-    if (chunk.length === MAX_ROWS || bytes + size > defaults.claimBytes) {
-      yield chunk;
-      [chunk, bytes] = [[], 0];
-    }
-    chunk.push(row);
-    bytes += size;
-  }
-  if (chunk.length > 0) yield chunk;
 }
 
 const rules = optional({
@@ -138,14 +98,7 @@ export function createInbox<Tx, Messages extends Catalogue>(
   const add = (tx: Tx, given: NewInboxMessage) => addToInbox((rows) => insert(tx, rows), given, adding);
   return {
     add: add as Inbox<Tx, Messages>['add'],
-    async wake(...messageTypes) {
-      const sent = (async () => await wake(messageTypes))().catch((error: unknown) => {
-        telemetry.logger.warn('Could not wake the handlers. The next sweep will pick up the messages', {
-          reason: errorText(error),
-        });
-      });
-      await waitBriefly(defaults.wakeTimeoutMs, sent);
-    },
+    wake: (...messageTypes) => tryToWake('the handlers', () => wake(messageTypes), telemetry.logger),
   };
 }
 

@@ -21,7 +21,7 @@ const FIELDS = 'source id messageType payload headers correlationId partitionKey
 );
 
 /** Checks and serialises a message for `inbox.add`. Throws `MessageRefused`. */
-export function toInboxRow(message: NewInboxMessage, cause: MessageContext, ownConsumer = ''): NewInboxRow {
+export function toInboxRow(message: NewInboxMessage, context: MessageContext, ownConsumer = ''): NewInboxRow {
   if (typeof message !== 'object' || message === null)
     throw new MessageRefused(
       'message',
@@ -34,7 +34,7 @@ export function toInboxRow(message: NewInboxMessage, cause: MessageContext, ownC
   }
   refuseStrays(message, FIELDS);
   const { consumer = ownConsumer, maxRetries = defaults.inboxMaxRetries } = message;
-  const headers = headersOf(message.headers, cause.headers);
+  const headers = headersOf(message.headers, context.headers);
   const row: NewInboxRow = {
     consumer: consumer === '' ? '' : identifier('consumer', consumer, columns.consumer),
     source: identifier('source', message.source, columns.source),
@@ -42,7 +42,7 @@ export function toInboxRow(message: NewInboxMessage, cause: MessageContext, ownC
     messageType: textOf('messageType', message.messageType),
     payload: serialisePayload(message.payload),
     headers,
-    correlationId: optionalText('correlationId', message.correlationId ?? cause.correlationId),
+    correlationId: optionalText('correlationId', message.correlationId ?? context.correlationId),
     partitionKey: optionalText('partitionKey', message.partitionKey),
     maxRetries: maxRetriesOf(maxRetries),
     failedReason: loopReason(headers ?? {}),

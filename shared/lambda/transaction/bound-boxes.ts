@@ -1,10 +1,10 @@
 import type { Telemetry } from '../../core/telemetry.ts';
 import { type AddOptions, addToInbox, type InsertInbox } from '../../inbox/add/add.ts';
 import type { FullInboxStore, NewInboxRow } from '../../inbox/store/store.ts';
+import type { Add } from '../../message/add.ts';
 import type { Catalogue } from '../../message/catalogue.ts';
 import type { NewInboxMessage, NewInboxMessageOf } from '../../message/inbox-message.ts';
 import { laneLabel } from '../../operations/format.ts';
-import type { Add } from '../../outbox/producer.ts';
 import type { InboxWakers } from '../../publish/inbox-wakers.ts';
 import { BARE } from '../../transaction/savepoints.ts';
 import { bindOutbox, type FullBoundOutbox, notTx } from './bound-outbox.ts';

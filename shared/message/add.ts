@@ -1,0 +1,124 @@
+/** The pipeline of `outbox.add` and `inbox.add`. */
+import { MessageRefused } from '../core/errors.ts';
+import type { Catalogue } from './catalogue.ts';
+import { inherited, type MessageContext } from './context.ts';
+import { contentBytes, sizes } from './limits.ts';
+import type { AddResult, NewMessage, OutboxRow } from './message.ts';
+import { checkStoredForm } from './schema.ts';
+
+/** What `add` returns for a list: one result per message, in the same order. */
+export type AddResults<List extends readonly unknown[]> = { -readonly [Index in keyof List]: AddResult };
+
+/** Without the two fields, the compiler would compare a misspelt type with only the first type of a catalogue. */
+type ListOf<Message> = readonly Message[] &
+  (NewMessage extends Message ? unknown : { readonly messageType?: never; readonly payload?: never });
+
+/** The forms of `outbox.add` and `inbox.add`. `Before` is the transaction, where the caller passes one. */
+export interface Add<Before extends unknown[], Message> {
+  /**
+   * Adds one message. It is delivered if the transaction commits, and never if it rolls back.
+   * @throws {MessageRefused} before anything is written, if the message could never be delivered
+   * @throws {ConfigurationError} if no transaction is open
+   */
+  (...args: [...Before, message: Message]): Promise<AddResult>;
+  /** Adds up to 100,000 messages, in one round trip per 1,000 messages or 8 MiB. All are checked before any is written. */
+  <const List extends readonly unknown[]>(
+    ...args: [...Before, messages: { readonly [Index in keyof List]: Message }]
+  ): Promise<AddResults<List>>;
+  // The compiler reports a mistake against the last form, so this one covers both.
+  (...args: [...Before, messages: Message | ListOf<Message>]): Promise<AddResult | AddResult[]>;
+}
+
+type Row = Pick<OutboxRow, 'messageType' | 'payload' | 'headers'>;
+
+/** What a box brings to the pipeline, in the order of use. */
+export interface AddSteps<Given, BoxRow extends Row> {
+  readonly messages: Catalogue | undefined;
+  /** Validates a message against its definition, and fills in what that gives. */
+  complete(catalogue: Catalogue, message: Given): Promise<Given>;
+  /** Checks and serialises a message. Throws `MessageRefused`. */
+  toRow(message: Given): BoxRow;
+  /** What a row counts towards the byte limit of one add. */
+  bytesOf(row: BoxRow): number;
+  /** Checks what no row shows by itself. */
+  checkTogether?(rows: readonly BoxRow[]): void;
+  /** Writes rows in one round trip, and returns a result for each. */
+  insert(rows: readonly BoxRow[]): Promise<readonly AddResult[]>;
+}
+
+const CHUNK_ROWS = 1_000;
+const CHUNK_BYTES = 8 * 1024 * 1024;
+
+/** Gives `add` a list, and answers in the form in which the messages were given. */
+export async function oneOrMany<Given>(
+  given: Given | readonly Given[],
+  add: (messages: readonly Given[]) => Promise<AddResult[]>,
+): Promise<AddResult | AddResult[] | undefined> {
+  const messages = (Array.isArray(given) ? given : [given]) as readonly Given[];
+  refuseOver(sizes.messages, messages.length, 'messages', 'messages in one add');
+  const results = await add(messages);
+  return Array.isArray(given) ? results : results[0];
+}
+
+/** Checks every message before it writes any. */
+export async function addAll<Given, BoxRow extends Row>(
+  messages: readonly Given[],
+  steps: AddSteps<Given, BoxRow>,
+): Promise<AddResult[]> {
+  const rows = await toRows(messages, steps);
+  if (steps.messages) for (const row of rows) await checkStoredForm(steps.messages, row);
+  steps.checkTogether?.(rows);
+  const results: AddResult[] = [];
+  for (const chunk of chunks(rows)) results.push(...(await steps.insert(chunk)));
+  return results;
+}
+
+/** What new messages inherit. The message that is being handled wins over the invocation's `traceparent`. */
+export function inheritedWith(traceparent: string | undefined): MessageContext {
+  const { headers, correlationId } = inherited();
+  return { correlationId, headers: { ...(traceparent !== undefined && { traceparent }), ...headers } };
+}
+
+export function refuseOver(limit: number, actual: number, field: string, unit: string): void {
+  if (actual > limit) throw new MessageRefused(field, `at most ${limit} ${unit}`, String(actual));
+}
+
+/** A refusal names the message's place in the list. */
+async function toRows<Given, BoxRow extends Row>(
+  messages: readonly Given[],
+  steps: AddSteps<Given, BoxRow>,
+): Promise<BoxRow[]> {
+  const rows: BoxRow[] = [];
+  let bytes = 0;
+  try {
+    for (const given of messages) {
+      // Without a catalogue nothing is awaited, so all payloads are serialised before the caller can change them.
+      const row = steps.toRow(steps.messages ? await steps.complete(steps.messages, given) : given);
+      bytes += steps.bytesOf(row);
+      refuseOver(sizes.addedBytes, bytes, 'messages', 'bytes of payload in one add');
+      rows.push(row);
+    }
+    return rows;
+  } catch (error) {
+    if (messages.length === 1 || !(error instanceof MessageRefused)) throw error;
+    const place = `message ${rows.length + 1} of ${messages.length}`;
+    throw new MessageRefused(error.field, error.limit, `${error.actual} (${place})`);
+  }
+}
+
+/** The rows of each round trip. */
+function* chunks<BoxRow extends Row>(rows: readonly BoxRow[]): Generator<BoxRow[]> {
+  let chunk: BoxRow[] = [];
+  let bytes = 0;
+  for (const row of rows) {
+    const size = contentBytes(row);
+    if (chunk.length === CHUNK_ROWS || (chunk.length > 0 && bytes + size > CHUNK_BYTES)) {
+      yield chunk;
+      chunk = [];
+      bytes = 0;
+    }
+    chunk.push(row);
+    bytes += size;
+  }
+  if (chunk.length > 0) yield chunk;
+}
