@@ -1,5 +1,6 @@
-import { JobRunner, type JobSource, type LaneState, type Leased } from './job-runner.ts';
+import { JobRunner, type JobSource } from './job-runner.ts';
 import { type Job, pack } from './jobs.ts';
+import type { LaneState, Leased } from './lane-state.ts';
 import type { HandleSettings } from './options.ts';
 import type { Run } from './run.ts';
 
@@ -46,17 +47,17 @@ export class ClaimRunner<Payload, Tx> implements JobSource {
   /** Resolves once every outcome is written. */
   async handle(): Promise<void> {
     const { batched, batchSize } = this.#settings;
-    const { settler, watch } = this.#lane;
+    const { supply, settler, watch } = this.#lane;
     const jobs = pack(this.claim.messages, batched ? batchSize : 1);
     const ended = Promise.all(jobs.map((job) => this.#schedule(job)));
     try {
       await Promise.race([ended, this.#reportNow.promise]);
       clearTimeout(this.#outage?.timer);
       await settler.written();
-      this.#run.unavailable ??= settler.error;
+      if (settler.error !== undefined) this.#run.loseDatabase(settler.error);
       if (!this.#attempted || this.#run.unavailable !== undefined) return;
       await watch.save(this.claim.probe, this.#outage?.reason);
-      if (this.#outage) this.#lane.ended(false);
+      if (this.#outage) supply.wake();
     } finally {
       await ended;
     }
@@ -64,7 +65,7 @@ export class ClaimRunner<Payload, Tx> implements JobSource {
 
   async #schedule(job: Job): Promise<void> {
     const lane = this.#lane;
-    lane.jobs++;
+    lane.supply.jobBegins();
     this.#queued++;
     const committed = await this.#run.slots.run(() => {
       this.#queued--;
@@ -73,7 +74,6 @@ export class ClaimRunner<Payload, Tx> implements JobSource {
     lane.allowance?.forget(job);
     this.#run.changed();
     await lane.settler.written();
-    lane.jobs--;
-    lane.ended(committed);
+    lane.supply.jobEnded(committed);
   }
 }

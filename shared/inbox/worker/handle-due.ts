@@ -18,11 +18,16 @@ export interface HandlingReport extends Readonly<Counts> {
 }
 
 /**
- * Handles due messages until none is left or time runs out. Any number of runs may overlap.
+ * Handles due messages until none is left or time runs out. Any number of runs may overlap. Each message takes five steps:
  *
- * The types share their slots. When a slot is free and no claimed message waits for it, the next type claims, while the
- * other slots work on. The first type's `parallelism`, `telemetry` and `wake` serve the whole run. Rejects only when it
- * holds no lease.
+ * 1. **Claim.** The types take turns, below. `lane.ts` decides when a type claims, and `claim-size.ts` how much.
+ * 2. **Queue.** `claim-runner.ts` packs the claim into jobs, which wait for a slot. The next type claims meanwhile.
+ * 3. **Attempt.** `job-attempt.ts` calls the handler and marks its messages, in one transaction.
+ * 4. **Decide.** If that fails, `job-runner.ts` makes the move that `../attempt/causes.ts` names.
+ * 5. **Settle.** `settler.ts` writes the failures and releases.
+ *
+ * The types share their slots. The first type's `parallelism`, `telemetry` and `wake` serve the whole run. Rejects only
+ * when it holds no lease.
  */
 export async function handleDue<Payload, Tx>(
   ...types: readonly HandleOptions<Payload, Tx>[]
@@ -30,32 +35,45 @@ export async function handleDue<Payload, Tx>(
   const settings = types.map(withDefaults);
   const [first] = settings;
   if (first === undefined) throw new RangeError('handleDue needs at least one message type');
-  const others = new NextTypes(first.telemetry, first.wake);
+  const otherFunctions = new NextTypes(first.telemetry, first.wake);
   const run = new Run(first.parallelism, first.telemetry, (next) => {
     for (const type of next) lanes.get(type)?.wake();
-    others.add(next.filter((type) => !lanes.has(type)));
+    otherFunctions.add(next.filter((type) => !lanes.has(type)));
   });
   // A random start keeps a type that uses up every invocation from starving the types after it.
   settings.push(...settings.splice(0, randomInt(settings.length)));
   const lanes = new Map(settings.map((type) => [type.messageType, new LaneRunner(type, run)]));
-  const turns = [...lanes.values()];
+  const queue = [...lanes.values()];
 
-  while (run.open > 0 || turns.some((lane) => lane.hasWork() && lane.canClaim())) {
-    const lane = turns.find((each) => each.wantsTurn() && each.canClaim());
-    if (lane?.hasRoom()) {
-      turns.push(...turns.splice(turns.indexOf(lane), 1));
-      others.flush();
+  while (run.busy || queue.some((lane) => lane.keepsRunGoing)) {
+    const lane = takeTurn(queue);
+    if (lane) {
+      otherFunctions.flush();
       await lane.claim();
-    } else if (!(await run.nextChange())) others.flush();
+    } else {
+      const changed = await run.nextChange();
+      if (!changed) otherFunctions.flush();
+    }
   }
-  others.flush();
-  await Promise.all([others.sent(), ...turns.map((lane) => lane.close())]);
-  if (run.unavailable === undefined) run.slots.warnIfReduced();
-  if (run.thrown) throw run.thrown.error;
+  otherFunctions.flush();
+  await Promise.all([otherFunctions.sent(), ...queue.map((lane) => lane.close())]);
+  run.end();
   return {
     ...run.tally.counts,
-    workLeft: turns.some((lane) => lane.hasWork()),
+    workLeft: queue.some((lane) => lane.hasWork),
     unavailable: run.unavailable,
     ...(run.limited && { limited: true }),
   };
+}
+
+/** The lane that claims now, if any. It goes to the back of the queue. */
+function takeTurn<Payload, Tx>(queue: LaneRunner<Payload, Tx>[]): LaneRunner<Payload, Tx> | undefined {
+  for (const [place, lane] of queue.entries()) {
+    const turn = lane.turn();
+    if (turn === 'wait') return undefined;
+    if (turn === 'pass') continue;
+    queue.push(...queue.splice(place, 1));
+    return lane;
+  }
+  return undefined;
 }

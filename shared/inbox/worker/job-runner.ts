@@ -1,43 +1,13 @@
 import { backoffSeconds } from '../../core/backoff.ts';
 import { type AttemptEnd, failed } from '../attempt/attempt.ts';
 import { type AttemptFailure, CAUSES, moveAfter } from '../attempt/causes.ts';
-import { fits, isFullTime } from '../attempt/slots.ts';
-import type { ClaimedInboxMessage, ClaimResult } from '../store/store.ts';
+import type { ClaimedInboxMessage } from '../store/store.ts';
 import { attemptJob } from './job-attempt.ts';
 import { cutByHops, halve, type Job, withoutKeysOf } from './jobs.ts';
-import type { Allowance } from './limits/allowance.ts';
-import type { Throttle } from './limits/throttle.ts';
+import type { LaneState, Leased } from './lane-state.ts';
 import type { HandleSettings } from './options.ts';
-import type { OutageWatch } from './outage.ts';
-import type { Pace } from './pace.ts';
-import type { LeaseLost } from './renewal.ts';
 import type { Run } from './run.ts';
-import type { Settler } from './settler.ts';
 import { aboutAll } from './tally.ts';
-
-/** What the claims of one type share. */
-export interface LaneState {
-  readonly settler: Settler;
-  readonly watch: OutageWatch;
-  readonly pace: Pace;
-  readonly throttle: Throttle;
-  /** Set if the type has a rate. */
-  readonly allowance: Allowance | undefined;
-  /** The jobs that are waiting or running. */
-  jobs: number;
-  /** Call it when a job has ended and its outcomes are written. Only a commit leaves nothing due. */
-  ended(committed: boolean): void;
-}
-
-/** A claim's messages, with their lease. */
-export interface Leased extends ClaimResult {
-  /** How much longer they may be worked on. */
-  leftMs(): number;
-  /** `OutageWatch.outages` when they were claimed. */
-  readonly outages: number;
-  /** Set if their leases are renewed. */
-  readonly leaseLost: LeaseLost | undefined;
-}
 
 /** The claim that a job came from. */
 export interface JobSource {
@@ -98,7 +68,7 @@ export class JobRunner<Payload, Tx> {
           this.#halve(part, failure.reason);
           continue;
         case 'end run':
-          this.#run.unavailable ??= failure.reason;
+          this.#run.loseDatabase(failure.reason);
           this.#release(part, failure.reason);
           break;
         case 'release':
@@ -133,7 +103,7 @@ export class JobRunner<Payload, Tx> {
   }
 
   #hasTime(): boolean {
-    return fits(this.#source.claim.leftMs(), this.#run.fullMs, this.#lane.pace.slowestMs ?? 0);
+    return this.#run.fits(this.#source.claim.leftMs(), this.#lane.durations.slowestMs ?? 0);
   }
 
   /** If time ran out during the halving, the same batch would fail again. So its messages come back one by one. */
@@ -145,13 +115,13 @@ export class JobRunner<Payload, Tx> {
   async #attempt(part: Job): Promise<AttemptEnd<readonly string[]>> {
     const { store, signal, drainMs, isUnavailable, keepQueryValues, onLeaseLost, telemetry } = this.#settings;
     const { alone, leaseLost, leftMs } = this.#source.claim;
-    const { allowance, watch, pace } = this.#lane;
+    const { allowance, watch, durations } = this.#lane;
     const [{ ending, messageType }] = part;
     const atMostOnce = onLeaseLost === 'fail' && !ending;
     this.#source.noteAttempt();
     if (alone && atMostOnce) return notRetried('The lease expired before the handler finished');
     const began = performance.now();
-    const time = { limitMs: leftMs(), fullTime: isFullTime(leftMs(), this.#run.fullMs), signal, drainMs };
+    const time = { limitMs: leftMs(), fullTime: this.#run.isFullTime(leftMs()), signal, drainMs };
     const end = await attemptJob(part, this.#settings, {
       store,
       isUnavailable,
@@ -164,7 +134,7 @@ export class JobRunner<Payload, Tx> {
     const ms = performance.now() - began;
     telemetry.count('HandlerMs', ms, messageType);
     if (end.kind === 'committed' && !ending) watch.noteSuccess(began);
-    pace.note(ms, end.kind === 'committed');
+    durations.note(ms, end.kind === 'committed');
     const cut = end.kind === 'failure' && CAUSES[end.failure.cause].cut;
     return cut && atMostOnce ? notRetried(end.failure.reason) : end;
   }
@@ -192,7 +162,7 @@ export class JobRunner<Payload, Tx> {
   }
 
   async #tradeSlot(part: Job, reason: string): Promise<void> {
-    if (!(await this.#run.slots.trade(reason))) this.#run.unavailable ??= reason;
+    if (!(await this.#run.slots.trade(reason))) this.#run.loseDatabase(reason);
     this.#parts.unshift(part);
   }
 
@@ -219,7 +189,7 @@ export class JobRunner<Payload, Tx> {
 
   async #hold(part: Job, failure: AttemptFailure): Promise<void> {
     const { settler, throttle } = this.#lane;
-    this.#run.limited = true;
+    this.#run.noteLimited();
     const failures = await throttle.hold(part, failure, this.#parts.length > 0 || this.#source.hasQueuedJobs);
     for (const each of failures) settler.add(each);
     settler.release(part.filter((message) => !failures.some((each) => each.message === message)));

@@ -8,7 +8,7 @@ import type { Callback } from '../attempt/call.ts';
 import type { ClassifyOptions } from '../attempt/classify.ts';
 import type { Reading } from '../attempt/read.ts';
 import type { FullInboxStore, Rate } from '../store/store.ts';
-import type { Remembered } from './pace.ts';
+import type { Remembered } from './durations.ts';
 import type { KeepLeased } from './renewal.ts';
 
 /** What `onFailed` learns besides the message. */

@@ -17,10 +17,6 @@ interface WatchOptions extends InboxLane {
  * between. One outage can't cause that. The attempt then counts like any other failure, and the type stays available.
  */
 export class OutageWatch {
-  /** How many outages have begun. Messages that were claimed before the latest one neither start nor report another. */
-  outages = 0;
-  /** An outage has begun, but is not stored yet. */
-  unsaved = false;
   readonly #options: WatchOptions;
   /** When each message last got `Unavailable`, by row id. This and the other times are by `performance.now()`. */
   readonly #failedAt = new Map<string, number>();
@@ -28,9 +24,21 @@ export class OutageWatch {
   #successBegan = Number.NEGATIVE_INFINITY;
   /** When the last claim was made, if it was a probe. */
   #probedAt: number | undefined;
+  #outages = 0;
+  #unsaved = false;
 
   constructor(options: WatchOptions) {
     this.#options = options;
+  }
+
+  /** How many outages have begun. Messages that were claimed before the latest one neither start nor report another. */
+  get outages(): number {
+    return this.#outages;
+  }
+
+  /** True if an outage has begun, but is not stored yet. */
+  get unsaved(): boolean {
+    return this.#unsaved;
   }
 
   /**
@@ -56,8 +64,8 @@ export class OutageWatch {
   }
 
   begin(): void {
-    this.outages++;
-    this.unsaved = true;
+    this.#outages++;
+    this.#unsaved = true;
   }
 
   /** Stores what a claim's messages showed: an outage if there is a `reason`, or else that a probe has passed. */
@@ -69,7 +77,7 @@ export class OutageWatch {
       const retryInSeconds =
         !probe && Number.isFinite(this.#successBegan) ? 0 : backoffSeconds(failures, breakerBackoff);
       await store.markUnavailable({ consumer, messageType }, { failures, reason, retryInSeconds });
-      this.unsaved = false;
+      this.#unsaved = false;
       if (!probe) telemetry.count('BecameUnavailable', 1, messageType);
       telemetry.logger.warn('The message type is unavailable until a probe succeeds', {
         messageType,

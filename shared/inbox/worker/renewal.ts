@@ -6,7 +6,7 @@ import type { Logger } from '../../core/telemetry.ts';
 import type { ClaimedInboxMessage, FullInboxStore } from '../store/store.ts';
 
 /** A signal that is aborted once one of the messages' leases is gone. Ask for it just before they start. */
-export type LeaseLost = (messages: readonly ClaimedInboxMessage[]) => AbortSignal;
+export type LeaseSignal = (messages: readonly ClaimedInboxMessage[]) => AbortSignal;
 
 /**
  * Renews the messages' leases while `work` runs.
@@ -15,7 +15,7 @@ export type LeaseLost = (messages: readonly ClaimedInboxMessage[]) => AbortSigna
 export type KeepLeased = (
   messages: readonly ClaimedInboxMessage[],
   asked: Instant,
-  work: (leaseLost: LeaseLost) => Promise<void>,
+  work: (leaseLost: LeaseSignal) => Promise<void>,
 ) => Promise<void>;
 
 /**
@@ -57,7 +57,7 @@ export function renewedLeases(
       }
     }
 
-    const leaseLost: LeaseLost = (some) => {
+    const leaseLost: LeaseSignal = (some) => {
       checkAge();
       return AbortSignal.any(some.map(({ rowId }) => leases.get(rowId)?.signal ?? AbortSignal.abort()));
     };

@@ -1,32 +1,108 @@
 import { defaults } from '../../core/defaults.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
-import { Slots } from '../attempt/slots.ts';
+import { fits, isFullTime, Slots } from '../attempt/slots.ts';
+import type { ClaimResult } from '../store/store.ts';
 import { Tally } from './tally.ts';
 
-/** What the lanes of one run share. */
+/**
+ * What the lanes of one run share: the slots, the time, the open claims, and the reasons to end early.
+ *
+ * | state         | new claims | new attempts | what begins it                             |
+ * |---------------|------------|--------------|--------------------------------------------|
+ * | running       | yes        | yes          | the start                                  |
+ * | broken        | no         | yes          | `breakOff`: a claim or a store call threw  |
+ * | database lost | no         | no           | `loseDatabase`                             |
+ */
 export class Run {
   readonly tally: Tally;
   readonly slots: Slots;
   /** Takes the types that became due in a key. */
   readonly onNextTypes: (types: readonly string[]) => void;
   /** The time that the run's first message had. A new invocation would give a message no more. */
-  fullMs = 0;
-  /** Why the database cannot be used. Setting it ends the run. */
-  unavailable: string | undefined;
-  /** What the run rejects with, once the messages that it holds have ended. Setting it ends the claims. */
-  thrown: { readonly error: unknown } | undefined;
-  /** How many claims have messages whose outcomes are not written yet. */
-  open = 0;
+  #fullMs = 0;
+  #unavailable: string | undefined;
+  #thrown: { readonly error: unknown } | undefined;
+  #openClaims = 0;
   /** A message is running that must have nothing beside it. */
-  alone = false;
-  /** A type has had to wait for its rate, or was throttled. */
-  limited = false;
+  #alone = false;
+  #limited = false;
   #onChange: (() => void) | undefined;
 
   constructor(parallelism: number, telemetry: Telemetry, onNextTypes: Run['onNextTypes']) {
     this.tally = new Tally(telemetry);
     this.slots = new Slots(parallelism, telemetry.logger);
     this.onNextTypes = onNextTypes;
+  }
+
+  /** Why the database cannot be used, if it is lost. */
+  get unavailable(): string | undefined {
+    return this.#unavailable;
+  }
+
+  /** True if a type has had to wait for its rate, or was throttled. */
+  get limited(): boolean {
+    return this.#limited;
+  }
+
+  /** True while a claim has messages whose outcomes are not written yet. */
+  get busy(): boolean {
+    return this.#openClaims > 0;
+  }
+
+  get allowsClaims(): boolean {
+    return this.#unavailable === undefined && this.#thrown === undefined;
+  }
+
+  /** True if a claim can go beside the open ones. With `ahead`, it needs no free slot, as long as no job waits for one. */
+  hasRoom(ahead: boolean): boolean {
+    return !this.#alone && (this.slots.free > 0 || (ahead && this.slots.caughtUp));
+  }
+
+  /** True if a job may start with this much time. */
+  fits(leftMs: number, slowestMs: number): boolean {
+    return fits(leftMs, this.#fullMs, slowestMs);
+  }
+
+  isFullTime(leftMs: number): boolean {
+    return isFullTime(leftMs, this.#fullMs);
+  }
+
+  /**
+   * Call it with the time that is left after each claim. Before the claim would be too early: a slow claim would then
+   * excuse every timeout, and a hanging handler would never fail. Time spent waiting for a rate does excuse one.
+   */
+  noteTimeLeft(leftMs: number): void {
+    if (this.tally.counts.claimed === 0 && !this.#limited) this.#fullMs = leftMs;
+  }
+
+  noteLimited(): void {
+    this.#limited = true;
+  }
+
+  open({ alone }: ClaimResult): void {
+    this.#openClaims++;
+    this.#alone ||= alone;
+  }
+
+  close({ alone }: ClaimResult): void {
+    this.#openClaims--;
+    if (alone) this.#alone = false;
+  }
+
+  /** Lets nothing more start. The first reason is the one that the run reports. */
+  loseDatabase(reason: string): void {
+    this.#unavailable ??= reason;
+  }
+
+  /** Ends the claims. The messages that the run holds go on, and then `end` throws the first such error. */
+  breakOff(error: unknown): void {
+    this.#thrown ??= { error };
+  }
+
+  /** Call it once no claim is open. */
+  end(): void {
+    if (this.#unavailable === undefined) this.slots.warnIfReduced();
+    if (this.#thrown) throw this.#thrown.error;
   }
 
   /** Reports that a claim may be possible now, or that the run may be over. */

@@ -34,14 +34,18 @@ const MAX_REACH_MS = 30_000;
  * arrive during a write share the next one.
  */
 export class Settler {
-  /** Why a write failed. Its leases will expire, which counts as an attempt. */
-  error: string | undefined;
   readonly #options: SettlerOptions;
   readonly #queue: Outcome[] = [];
   #writes = Promise.resolve();
+  #error: string | undefined;
 
   constructor(options: SettlerOptions) {
     this.#options = options;
+  }
+
+  /** Why a write failed. Its leases will expire, which counts as an attempt. */
+  get error(): string | undefined {
+    return this.#error;
   }
 
   /** Queues a failure, or a release if it has no reason. */
@@ -79,11 +83,11 @@ export class Settler {
       }
       onNextTypes(nextTypes);
     } catch (error) {
-      this.error = errorText(error);
+      this.#error = errorText(error);
       telemetry.logger.error('Could not record the outcomes of some messages, so their leases will expire', {
         messages: outcomes.length,
         first: outcomes.slice(0, 5).map(({ message, reason }) => ({ ...about(message), reason })),
-        reason: this.error,
+        reason: this.#error,
       });
     }
   }

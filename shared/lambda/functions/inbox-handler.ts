@@ -1,8 +1,8 @@
 import { DatabaseUnavailable } from '../../core/errors.ts';
 import type { MetricName } from '../../core/telemetry.ts';
+import type { Remembered } from '../../inbox/worker/durations.ts';
 import { type HandleOptions, type HandlingReport, handleDue } from '../../inbox/worker/handle-due.ts';
 import { secondsToNextStart } from '../../inbox/worker/limits/allowance.ts';
-import type { Remembered } from '../../inbox/worker/pace.ts';
 import { renewedLeases } from '../../inbox/worker/renewal.ts';
 import type { Catalogue } from '../../message/catalogue.ts';
 import type { Message } from '../../message/message.ts';

@@ -22,10 +22,6 @@ const SWAP_TRIES = 10;
  * times at which the handler was really called. What it did not use is free again at once.
  */
 export class Allowance {
-  /** The limit that the last claim got. */
-  granted = 0;
-  /** After a claim that got no start: how long until one may be free. */
-  waitMs = 0;
   readonly #store: Store;
   readonly #lane: InboxLane;
   readonly #rate: Rate;
@@ -39,6 +35,8 @@ export class Allowance {
   /** What is left of the reservation. Undefined until the log has been written once. */
   #reserved: { count: number; readonly until: Deadline } | undefined;
   #syncs: Promise<unknown> = Promise.resolve();
+  #granted = 0;
+  #waitMs = 0;
 
   constructor(store: Store, lane: InboxLane, rate: Rate) {
     this.#store = store;
@@ -46,13 +44,23 @@ export class Allowance {
     this.#rate = rate;
   }
 
+  /** The limit that the last claim got. */
+  get granted(): number {
+    return this.#granted;
+  }
+
+  /** After a claim that got no start: how long until one may be free. */
+  get waitMs(): number {
+    return this.#waitMs;
+  }
+
   /** Claims as many of the requested messages as may start now. Undefined if none may. */
   async claim({ limit, ...request }: ClaimRequest): Promise<ClaimResult | undefined> {
     try {
       this.#claiming = limit;
       await this.#sync();
-      this.granted = Math.max(0, Math.min(limit, this.#left() - this.#unstarted.size));
-      this.#claiming = this.granted;
+      this.#granted = Math.max(0, Math.min(limit, this.#left() - this.#unstarted.size));
+      this.#claiming = this.#granted;
       const result =
         this.#claiming > 0 ? await this.#store.claim({ ...request, limit: this.#claiming }) : undefined;
       for (const message of result?.messages ?? []) this.#unstarted.add(message);
@@ -114,7 +122,7 @@ export class Allowance {
       const saving = this.#unsaved.length;
       for (const at of this.#unsaved) log.record(stored.nowMs + at - asked);
       const count = log.reserve(this.#owner, this.#unstarted.size + this.#claiming, RESERVE_MS);
-      this.waitMs = log.waitMs();
+      this.#waitMs = log.waitMs();
       // The first write is never skipped: it shows that the type has a handler, and with which rate.
       if (count === 0 && saving === 0 && this.#reserved?.count === 0) return;
       if (!(await this.#store.swapStarts(this.#lane, stored.log, log.text()))) continue;

@@ -1,0 +1,96 @@
+import { Deadline } from '../../core/deadline.ts';
+import { defaults } from '../../core/defaults.ts';
+import type { ClaimResult } from '../store/store.ts';
+import type { Throttle } from './limits/throttle.ts';
+import type { Run } from './run.ts';
+
+export const POLL_MS = defaults.pollSeconds * 1000;
+
+/**
+ * Whether a claim of one type is likely to find messages, judged by the last claim and by what has happened since.
+ *
+ * | state     | the last claim           | the next one is wanted                                     |
+ * |-----------|--------------------------|------------------------------------------------------------|
+ * | `due`     | was full, or a wake came | now                                                        |
+ * | `short`   | took less than it could  | when one of the type's jobs ends, or at the next poll      |
+ * | `empty`   | took nothing             | after a failure or the type's last job, or at the next poll |
+ * | `at rate` | had to wait for the rate | when a start is free, which is soon enough to wait for     |
+ */
+export class Supply {
+  readonly #run: Pick<Run, 'busy' | 'changed'>;
+  readonly #throttle: Pick<Throttle, 'held'>;
+  #state: 'due' | 'short' | 'empty' | 'at rate' = 'due';
+  #nextPoll = Deadline.in(0);
+  #backlog = false;
+  /** The last claim threw. It is repeated at the next poll, or when nothing else runs. */
+  #claimFailed = false;
+  /** The type's jobs that are waiting or running. */
+  #jobs = 0;
+  #rateTimer: NodeJS.Timeout | undefined;
+
+  constructor(run: Pick<Run, 'busy' | 'changed'>, throttle: Pick<Throttle, 'held'>) {
+    this.#run = run;
+    this.#throttle = throttle;
+  }
+
+  /** True if messages are probably due. */
+  get hasWork(): boolean {
+    if (this.#throttle.held) return false;
+    return this.#state === 'due' || this.#state === 'at rate' || (this.#claimFailed && !this.#run.busy);
+  }
+
+  /** A type without work still wants a claim at each poll, while other messages keep the run going. */
+  get wantsClaim(): boolean {
+    return (this.hasWork && this.#state !== 'at rate') || this.#nextPoll.remainingMs() <= 0;
+  }
+
+  /** True if the last claim was full. */
+  get backlog(): boolean {
+    return this.#backlog;
+  }
+
+  /** Notes that a message became due. */
+  wake(): void {
+    this.#state = 'due';
+    this.#run.changed();
+  }
+
+  claimBegins(): void {
+    this.#state = 'empty';
+    this.#claimFailed = false;
+    this.#backlog = false;
+    this.#nextPoll = Deadline.in(POLL_MS);
+  }
+
+  /** @param limit how many messages the claim could have taken */
+  claimEnded({ messages, exhausted }: ClaimResult, limit: number): void {
+    this.#backlog = messages.length >= limit;
+    if (this.#backlog || exhausted) this.#state = 'due';
+    // A wake that came during the claim stays, because the claim may not have seen its message.
+    else if (messages.length > 0 && !this.hasWork) this.#state = 'short';
+  }
+
+  claimFailed(): void {
+    this.#claimFailed = true;
+  }
+
+  waitForRate(free: Deadline): void {
+    this.#state = 'at rate';
+    clearTimeout(this.#rateTimer);
+    this.#rateTimer = setTimeout(() => this.wake(), Math.max(1, Math.ceil(free.remainingMs())));
+  }
+
+  jobBegins(): void {
+    this.#jobs++;
+  }
+
+  /** Call it once the job's outcomes are written. Unless all of it committed, some of its messages may be due again. */
+  jobEnded(committed: boolean): void {
+    this.#jobs--;
+    if (!committed || this.#state === 'short' || this.#jobs === 0) this.wake();
+  }
+
+  close(): void {
+    clearTimeout(this.#rateTimer);
+  }
+}
