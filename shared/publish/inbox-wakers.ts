@@ -54,12 +54,12 @@ export function inboxWakers(settings: WakeQueues, logger?: Logger): InboxWakers 
     digests,
     waker: waker(prefix + suffix),
   }));
-  // Ingest asks once per record.
+  // Ingest asks for every record, so the answers are cached. Each new one costs a hash.
   let known = new Map<string, Waker | undefined>(listed);
   return {
     get(type) {
       if (!known.has(type)) {
-        // Senders choose the names.
+        // A sender can make up any number of type names, so the cache starts again before it fills the memory.
         if (known.size > 10_000) known = new Map(listed);
         const digest = typeDigest(type);
         known.set(type, named.find(({ digests }) => digests.includes(digest))?.waker);

@@ -128,7 +128,7 @@ class Attempt<Tx, T> {
     if (leaseLost?.aborted) return failed('not started', LEASE_LOST);
     const { promise: end, resolve } = Promise.withResolvers<AttemptEnd<T>>();
     const drain = (): void => this.#cutAfter(signal.reason instanceof Halt ? 0 : drainMs, resolve);
-    // A commit under way holds its row's lock. The renewal then misses the message because it is finished.
+    // A renewal that waited for our commit finds the message finished and reports it as lost. So never cut a commit.
     const lose = () => this.#state === 'committing' || this.#cutAfter(0, resolve);
     leaseLost?.addEventListener('abort', lose);
     this.#cutAfter(this.#limit.remainingMs(), resolve);
@@ -227,7 +227,7 @@ class Attempt<Tx, T> {
   }
 }
 
-/** What the work throws when it is asked to stop says nothing about the message, but may name a service that hangs. */
+/** The error of work that was asked to stop is usually just the abort. Only `Unavailable` is kept: a service hangs. */
 function whyCut(
   { fullTime, limitMs, signal, leaseLost }: AttemptOptions<unknown>,
   thrown: AttemptFailure | undefined,

@@ -40,7 +40,7 @@ export function refuseWrongResults(returned: unknown): void {
   if (!Array.isArray(returned)) return;
   // Any thenable: an ORM's query does not even run until it is awaited.
   if (returned.some((result) => typeof Object(result).then === 'function')) {
-    // Nobody else will handle their rejections, and those would end the process.
+    // An unhandled rejection of one of them would end the process.
     void Promise.allSettled(returned.filter(types.isPromise));
     throw new WrongReturn(
       'The handler returned an array of promises. Await them, for example with Promise.all.',

@@ -57,7 +57,7 @@ export class Slots {
     this.#size--;
     this.#running--;
     this.#refusal = reason;
-    // An empty slot has no connection either, but finding that out is how an outage shows.
+    // A free slot may get no connection either. The job tries it anyway, so that an outage closes all slots but the last.
     if (this.free > 0) this.#running++;
     else await new Promise<void>((start) => this.#waiting.unshift(start));
     return true;
@@ -83,7 +83,7 @@ export function noticeMs(limitMs: number): number {
 
 /**
  * True if a job may start: it has all the time that it could ever get, or as much as the slowest one took. None starts
- * once running ones are asked to stop, or those would start again.
+ * in the last moments, when running jobs are asked to stop. Otherwise a job that stopped would start again at once.
  */
 export function fits(leftMs: number, fullMs: number, slowestMs: number): boolean {
   return leftMs > (isFullTime(leftMs, fullMs) ? 0 : Math.max(slowestMs, noticeMs(fullMs)));

@@ -22,11 +22,11 @@ export function pack(messages: readonly ClaimedInboxMessage[], size: number): Jo
       else shared.push(ofKey);
     }
   }
-  // A single one may hang, and can only be blamed for that if it starts first.
+  // A message that has failed before may hang. It starts first, because a timeout only counts if it had its full time.
   return [...single, ...shared.filter(isJob)];
 }
 
-/** Hop counts below this may share a transaction. It is also the most that batches can add to a chain's count. */
+/** Messages with fewer hops may share a transaction. So sharing can raise a chain's count by this much at most. */
 const SHARED_HOPS = 16;
 
 /**

@@ -42,8 +42,8 @@ export class OutageWatch {
   }
 
   /**
-   * Call it with every claim. Nothing else is claimed during an outage, so an `Unavailable` that the first claim after
-   * a probe reports came before that probe. At other times, another worker may have seen it a moment ago.
+   * Call it with every claim. A row records that its message got `Unavailable`, but not when. Only the first claim after
+   * a probe can tell: nothing else was claimed during the outage, so it happened before that probe.
    */
   noteClaim({ messages, probe }: ClaimResult): void {
     for (const { rowId, wasUnavailable } of messages)

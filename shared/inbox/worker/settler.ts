@@ -24,7 +24,7 @@ export interface SettlerOptions extends FailurePolicy {
 
 type Outcome = FailedHandling | { readonly message: ClaimedInboxMessage; readonly reason?: undefined };
 
-/** A write that keeps failing while the database is up will never succeed. */
+/** Each retry first waits until the database answers. A write that fails this often all the same will never succeed. */
 const TRIES = 3;
 const POLL_MS = 500;
 const MAX_REACH_MS = 30_000;

@@ -47,7 +47,7 @@ export class Tally {
     const step = nextStep(failure, policy);
     if (step === 'retry') {
       this.add(refund ? 'released' : 'retried', message);
-      // A hold logs one line of its own.
+      // `Throttle` has logged the hold once, for all its messages.
       if (!failure.throttles)
         logger.warn('An attempt failed and will be retried', { ...fields, retryInSeconds });
       return;

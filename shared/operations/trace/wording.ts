@@ -41,21 +41,20 @@ export function holdUps({ messages }: TraceResponse): (readonly [StuckMessage, .
 /** Why a message is held up. */
 export function cause({ obstacle: { kind, reason }, lane, retryCount, blocksKey }: StuckMessage): string {
   const name = lane.box === 'outbox' ? 'destination' : 'type';
+  const why = oneLine(reason ?? 'no reason recorded', 300);
   const causes = {
-    failed: `Failed${blocksKey ? ', and blocks its key' : ''}:`,
-    retrying: `Failed ${plural(retryCount, 'time')}, and will be retried:`,
-    blocked: 'Parked behind a message of its key that failed:',
+    failed: `Failed${blocksKey ? ', and blocks its key' : ''}: ${why}`,
+    retrying: `Failed ${plural(retryCount, 'time')}, and will be retried: ${why}`,
+    blocked: `Parked behind a message of its key that failed: ${why}`,
     parked: 'Parked behind an earlier message of its key.',
-    paused: `Its ${name} was paused by`,
-    unavailable: `Its ${name} is unavailable:`,
-    throttled: 'Its type is throttled:',
-    rate: 'Its type is limited to a rate of',
+    paused: `Its ${name} was paused by ${why}`,
+    unavailable: `Its ${name} is unavailable: ${why}`,
+    throttled: `Its type is throttled: ${why}`,
+    rate: `Its type is limited to a rate of ${why}`,
     'no-relay': 'No running relay serves its destination.',
     'no-handler': 'No handler asks for its type.',
   };
-  return causes[kind].endsWith('.')
-    ? causes[kind]
-    : `${causes[kind]} ${oneLine(reason ?? 'no reason recorded', 300)}`;
+  return causes[kind];
 }
 
 /** What a search that stopped early has read. */

@@ -147,9 +147,15 @@ SELECT * FROM claimed ORDER BY sequence, id`,
 });
 
 /**
- * The update finds its rows by id. By `ctid` it would skip a row that has moved, and the rows behind would pass it.
- * ANY leaves the planner only one lookup per row: a plain join, planned on an empty table, could read the whole index.
- * Under the key's lease, a row only stops being Pending if an operator discards it.
+ * Claims the untried messages behind heads that this claim has just leased.
+ *
+ * The update finds its rows by id, where the other claims use `ctid`. These rows are not locked, so one may get a new
+ * `ctid` meanwhile. The update would then skip it, and the rows behind it would pass it.
+ *
+ * `i.id = c.id` would be the obvious join. But a plan made while the table was empty may then read the whole index, and
+ * the prepared statement keeps that plan. `= ANY (ARRAY[…])` can be neither hashed nor merged, so each row is looked up.
+ *
+ * The update checks the state again, because an operator may discard a row even under the key's lease.
  */
 const claimBehind = statement({
   parameters: ['ids', 'tokens', 'messageType', 'depth', 'limit', 'maxBytes', 'maxRetries'],

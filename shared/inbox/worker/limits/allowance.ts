@@ -14,7 +14,7 @@ type Store = Pick<FullInboxStore, 'claim' | 'readStarts' | 'swapStarts'>;
 
 /** How long a reservation may be used. If its worker dies, it counts for a window after that. */
 export const RESERVE_MS = 5_000;
-/** Each lost swap means that another worker made progress, so this one may give up for now. */
+/** A swap only fails if another worker has changed the log. So giving up after these tries stalls no type. */
 const SWAP_TRIES = 10;
 
 /**
@@ -100,7 +100,7 @@ export class Allowance {
     return this.#reserved && this.#reserved.until.remainingMs() > 0 ? this.#reserved.count : 0;
   }
 
-  /** If this write fails, the reservation still covers the starts. */
+  /** Saves the starts and gives back what is not needed, in the background. If that fails, the reservation covers them. */
   #tidy(): void {
     const needed = () => this.#unsaved.length > 0 || this.#left() > this.#unstarted.size + this.#claiming;
     this.#syncs = this.#syncs.then(() => (needed() ? this.#exchange() : undefined)).catch(() => undefined);

@@ -47,17 +47,18 @@ export class StartLog {
     return this.rate.perSeconds * 1000;
   }
 
-  /** Adds one start. */
+  /** Adds one start. If its slice of the window has an entry, they merge under the later time, so none expires early. */
   record(at: number): void {
     const slice = (ms: number) => Math.floor((ms * SLICES) / this.#windowMs);
-    const index = this.#entries.findIndex(([other, , owner]) => !owner && slice(other) === slice(at));
-    const [[other, earlier] = [at, 0]] = index < 0 ? [] : this.#entries.splice(index, 1);
-    this.#entries.push([Math.max(other, Math.ceil(at)), earlier + 1, '']);
+    const sameSlice = this.#entries.find(([time, , owner]) => !owner && slice(time) === slice(at));
+    const [latest, count] = sameSlice ?? [at, 0];
+    this.#entries = this.#entries.filter((entry) => entry !== sameSlice);
+    this.#entries.push([Math.max(latest, Math.ceil(at)), count + 1, '']);
   }
 
   /** Replaces the owner's reservation. Returns its new size, which is `wanted` or what is free. */
   reserve(owner: string, wanted: number, forMs: number): number {
-    this.#entries = this.#entries.filter((entry) => entry[2] !== owner);
+    this.#entries = this.#entries.filter(([, , other]) => other !== owner);
     const count = Math.max(0, Math.min(wanted, this.rate.max - this.used));
     if (count > 0) this.#entries.push([Math.ceil(this.#nowMs + forMs), count, owner]);
     return count;

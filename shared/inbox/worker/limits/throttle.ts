@@ -11,7 +11,7 @@ interface ThrottleOptions extends InboxLane {
   readonly telemetry: Telemetry;
 }
 
-/** The least time that others get. It has to cover a late wake and a cold start. */
+/** A message that steps aside waits at least this much longer than the others, who may need a wake and a cold start. */
 export const STEP_ASIDE_SECONDS = 5;
 
 /**
@@ -45,7 +45,7 @@ export class Throttle {
   ): Promise<FailedHandling[]> {
     if (seconds * 1000 > (this.#until?.remainingMs() ?? 0)) this.#until = Deadline.in(seconds * 1000);
     const again = job.some(({ throttles }) => throttles);
-    // Asked first, because a hold hides what is due.
+    // Ask before the hold is stored, because the store reports nothing as due during one.
     const othersWait = again && (othersClaimed || (await this.#othersDue()));
     const stored = await this.#store(seconds, reason);
     const heads = [...Map.groupBy(job, (message) => keyOf(message) ?? message).values()].flatMap(
@@ -54,7 +54,7 @@ export class Throttle {
     return heads.map((message) => {
       const { throttles: earlier = 0 } = message;
       const aside = othersWait ? earlier * Math.max(seconds, STEP_ASIDE_SECONDS) : 0;
-      // With no wait of its own, it goes on as soon as an operator ends the hold.
+      // The stored hold already delays the message. With no wait of its own, it runs as soon as an operator ends the hold.
       const retryInSeconds = stored && aside === 0 ? 0 : seconds + aside;
       const throttles = othersWait || job.length > 1 ? earlier + 1 : Math.max(earlier, 1);
       return { message, reason, stack, retryInSeconds, throttles, refund: true };
