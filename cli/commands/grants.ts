@@ -1,11 +1,11 @@
 import { Option } from 'commander';
-import { type Worker, workers } from '../../shared/engines/common/grants.ts';
+import { type WorkerKind, workers } from '../../shared/engines/common/grants.ts';
 import type { Cli } from '../command.ts';
 import type { TargetOptions } from '../options.ts';
 import { engineOf, tablesOf } from '../target.ts';
 
 interface GrantsOptions extends TargetOptions {
-  readonly for: Worker;
+  readonly for: WorkerKind;
   readonly to?: string;
   readonly engine?: string;
 }

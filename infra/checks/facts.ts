@@ -1,4 +1,4 @@
-import type { Worker } from '../../shared/engines/common/grants.ts';
+import type { WorkerKind } from '../../shared/engines/common/grants.ts';
 
 /**
  * A deployment as plain values, so the checks need not know the CDK.
@@ -22,7 +22,7 @@ export interface DeploymentFacts {
   readonly watchedQueues: readonly WatchedQueueFacts[];
 }
 
-export type Role = Worker | 'migrate';
+export type Role = WorkerKind | 'migrate';
 
 /** A function that uses the database. */
 export interface FunctionFacts {

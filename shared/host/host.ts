@@ -4,7 +4,7 @@ import { defaults } from '../core/defaults.ts';
 import { between, flag, text, whole } from '../core/input.ts';
 import { closeConnections, closeIdleConnections } from '../lambda/runtime/connections.ts';
 import { type Health, healthOf, serveHealth } from './health.ts';
-import { type Job, Worker } from './worker.ts';
+import { type Task, Worker } from './worker.ts';
 
 /** The options that all hosts share. */
 export interface HostOptions {
@@ -43,8 +43,8 @@ export interface Host {
 /** npm passes a terminal's Ctrl-C on, so one key press can arrive twice within this time. */
 const ECHO_MS = 100;
 
-/** Runs each job in a loop of its own until the host is stopped. */
-export async function startHost(jobs: readonly Job[], options: HostOptions): Promise<Host> {
+/** Runs each task in a loop of its own until the host is stopped. */
+export async function startHost(tasks: readonly Task[], options: HostOptions): Promise<Host> {
   const {
     pollSeconds = defaults.pollSeconds,
     timeoutSeconds = 60,
@@ -55,7 +55,7 @@ export async function startHost(jobs: readonly Job[], options: HostOptions): Pro
   const server = healthPort === undefined ? undefined : await serveHealth(workers, healthPort, healthAddress);
   const stopping = new AbortController();
   setMaxListeners(0, stopping.signal);
-  workers.push(...jobs.map((job) => new Worker(job, { pollSeconds, timeoutSeconds }, stopping.signal)));
+  workers.push(...tasks.map((task) => new Worker(task, { pollSeconds, timeoutSeconds }, stopping.signal)));
   const signals = options.stopOnSignals === false ? [] : ['SIGTERM', 'SIGINT'];
   const unlisten = stopOnSignals(signals, stop);
 

@@ -6,7 +6,7 @@ import type { InvocationContext } from '../lambda/runtime/invocation.ts';
 import { regionOf } from '../publish/client.ts';
 import { sqsClient } from '../publish/sqs.ts';
 import { deleteRecords, receiveRecords } from './records.ts';
-import type { Job } from './worker.ts';
+import type { Task } from './worker.ts';
 
 /**
  * Short, because a shutdown waits for the poll. SQS may give a message to a poll that has hung up, and nobody would see
@@ -15,7 +15,7 @@ import type { Job } from './worker.ts';
 const LONG_POLL_SECONDS = 5;
 
 /** Does for ingest what Lambda's SQS trigger does: it receives a batch, invokes, and deletes what was stored. */
-export function queuePoller(ingest: IngestFunction, url: string, endpoint: string | undefined): Job['run'] {
+export function queuePoller(ingest: IngestFunction, url: string, endpoint: string | undefined): Task['run'] {
   const client = sqsClient({ endpoint, region: regionOf(url) });
   const queueArn = once(async () => {
     const response = await client.send(

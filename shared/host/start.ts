@@ -6,13 +6,13 @@ import type { InboxHandlerFunction } from '../lambda/functions/inbox-handler.ts'
 import { type IngestFunctionOptions, ingestFor, ingestRules } from '../lambda/functions/ingest.ts';
 import { type MaintainFunctionOptions, maintainFor } from '../lambda/functions/maintain.ts';
 import { type RelayFunctionOptions, relayFor, relayRules } from '../lambda/functions/relay.ts';
-import type { Connector, InboxEngine, RelayConnections } from '../lambda/runtime/engine.ts';
+import type { Connector, InboxConnector, RelayConnections } from '../lambda/runtime/engine.ts';
 import type { InvocationContext } from '../lambda/runtime/invocation.ts';
 import { POLL } from '../lambda/runtime/wake-event.ts';
 import { readSettings } from '../lambda/settings/environment.ts';
 import { checkOptions } from '../lambda/settings/options.ts';
 import { type Host, type HostOptions, hostRules, startHost } from './host.ts';
-import type { Job } from './worker.ts';
+import type { Task } from './worker.ts';
 
 /** The options of `createRelay`, and those of a host. */
 export interface RelayHostOptions extends RelayFunctionOptions, HostOptions {}
@@ -39,8 +39,8 @@ export async function startMaintainOn(engine: AdminEngine, options: MaintainHost
   // A stop waits for the running cycle, so the cycle has to fit into the time that a host gets to drain.
   const { settings = readSettings(), pollSeconds = 60, timeoutSeconds = 30 } = options;
   const maintain = maintainFor(engine)({ settings });
-  const job = polling('maintain', (_, context) => maintain({}, context));
-  return await startHost([job], { ...options, pollSeconds, timeoutSeconds });
+  const task = polling('maintain', (_, context) => maintain({}, context));
+  return await startHost([task], { ...options, pollSeconds, timeoutSeconds });
 }
 
 /** Starts the relay on an engine. */
@@ -61,7 +61,10 @@ const queueRules = {
 };
 
 /** Starts ingest on an engine. */
-export async function startIngestOn<Tx>(engine: InboxEngine<Tx>, options: IngestHostOptions): Promise<Host> {
+export async function startIngestOn<Tx>(
+  engine: InboxConnector<Tx>,
+  options: IngestHostOptions,
+): Promise<Host> {
   const settings = options?.settings ?? readSettings(process.env, engine);
   const required = settings.inboxSource === undefined ? ['queueUrl', 'source'] : ['queueUrl'];
   checkOptions('startIngest', options, { ...queueRules, ...ingestRules }, required);
@@ -89,14 +92,16 @@ const handlers = v.custom((given) => {
  */
 export async function startHandlers(options: HandlersHostOptions): Promise<Host> {
   checkOptions('startHandlers', options, { ...hostRules, handlers }, ['handlers']);
-  const jobs = Object.entries(options.handlers).map(([name, handler]) => polling(`handler ${name}`, handler));
-  return await startHost(jobs, options);
+  const tasks = Object.entries(options.handlers).map(([name, handler]) =>
+    polling(`handler ${name}`, handler),
+  );
+  return await startHost(tasks, options);
 }
 
 function polling(
   name: string,
   invoke: (event: unknown, context: InvocationContext) => Promise<unknown>,
-): Job {
+): Task {
   return {
     name,
     async run({ sweep, context }) {

@@ -24,7 +24,7 @@ export interface Turn {
 }
 
 /** What a worker repeats. `run` returns true if it waits for work itself, so that the next turn can start at once. */
-export interface Job {
+export interface Task {
   readonly name: string;
   run(turn: Turn): Promise<boolean>;
 }
@@ -48,10 +48,10 @@ export class Worker {
   #state: WorkerState = 'starting';
   #stuckAt: Deadline | undefined;
 
-  constructor(job: Job, timing: Timing, signal: AbortSignal) {
-    this.name = job.name;
+  constructor(task: Task, timing: Timing, signal: AbortSignal) {
+    this.name = task.name;
     this.#signal = signal;
-    this.ended = this.#loop(job, timing);
+    this.ended = this.#loop(task, timing);
   }
 
   get state(): WorkerState {
@@ -59,7 +59,7 @@ export class Worker {
     return this.#stuckAt && this.#stuckAt.remainingMs() < 0 ? 'stuck' : this.#state;
   }
 
-  async #loop(job: Job, { pollSeconds, timeoutSeconds }: Timing): Promise<void> {
+  async #loop(task: Task, { pollSeconds, timeoutSeconds }: Timing): Promise<void> {
     const signal = this.#signal;
     const backoff = { firstSeconds: pollSeconds, factor: 2, maxSeconds: MAX_BACKOFF_SECONDS };
     let nextSweep = Deadline.in(0);
@@ -69,7 +69,7 @@ export class Worker {
       if (sweep) nextSweep = Deadline.in(SWEEP_MS);
       // Counted from the start, so a run that ran out of time is followed at once.
       const nextPoll = Deadline.in(pollSeconds * 1000);
-      const more = await this.#turn(job, sweep, timeoutSeconds * 1000);
+      const more = await this.#turn(task, sweep, timeoutSeconds * 1000);
       failures = this.#state === 'failing' ? failures + 1 : 0;
       if (more) continue;
       const ms = failures > 0 ? backoffSeconds(failures, backoff) * 1000 : nextPoll.remainingMs();
@@ -77,20 +77,20 @@ export class Worker {
     }
   }
 
-  async #turn(job: Job, sweep: boolean, timeoutMs: number): Promise<boolean> {
+  async #turn(task: Task, sweep: boolean, timeoutMs: number): Promise<boolean> {
     // A signal per turn, so that listeners left on it do not pile up for the life of the process.
     const turn = new AbortController();
     const { signal } = turn;
     const abort = () => turn.abort(this.#signal.reason);
     this.#signal.addEventListener('abort', abort);
-    const identity = { functionName: job.name, awsRequestId: randomUUID() };
+    const identity = { functionName: task.name, awsRequestId: randomUUID() };
     const context = (): InvocationContext => {
       const deadline = Deadline.in(timeoutMs);
       this.#stuckAt = Deadline.in(timeoutMs + STUCK_AFTER_MS);
       return { ...identity, shutdown: signal, getRemainingTimeInMillis: () => deadline.remainingMs() };
     };
     try {
-      const more = await job.run({ sweep, signal, context });
+      const more = await task.run({ sweep, signal, context });
       this.#state = 'ok';
       return more;
     } catch (error) {

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { type Relation, type Worker, workers } from '../../shared/engines/common/grants.ts';
+import { type Relation, type WorkerKind, workers } from '../../shared/engines/common/grants.ts';
 import { connect } from '../../shared/engines/postgres/driver/connections.ts';
 import { checkSchema, migrate, migrationSql, needs, postgresNames } from '../../shared/engines/postgres/index.ts';
 import { schemaVersion } from '../../shared/engines/postgres/schema/migration-files.ts';
@@ -98,7 +98,7 @@ describe.each(releases)('the database of $version', (release) => {
 
   test("lets logins with exactly that release's rights start", async () => {
     const { pool, url } = await restored(release);
-    const granted: Record<Worker, Record<Relation, string[]>> = JSON.parse(recorded(release, 'postgres/needs.json'));
+    const granted: Record<WorkerKind, Record<Relation, string[]>> = JSON.parse(recorded(release, 'postgres/needs.json'));
     const logins = workers.map((worker) => ({ worker, login: `${worker}_${randomUUID().slice(0, 8)}` }));
     for (const { worker, login } of logins) {
       // The startup check of every release reads the version table.

@@ -2,7 +2,7 @@ import { SchemaError } from '../../core/errors.ts';
 import type { TableNames, TableOptions } from '../../core/tables.ts';
 import type { MaintenanceStore, Operations } from '../../operations/port.ts';
 import type { ConnectionHost, ConnectionSettings, ConnectOptions } from './connection-settings.ts';
-import type { NewLogin, Worker } from './grants.ts';
+import type { NewLogin, WorkerKind } from './grants.ts';
 import type { MigrateOptions, MigrationReport } from './migration/run.ts';
 
 /** An engine as `maintain`, `migrate` and the command line use it. No other function's bundle carries this code. */
@@ -17,7 +17,7 @@ export interface AdminEngine {
   /** The migrations as a script. */
   migrationSql(tables: TableOptions): string;
   /** The statements that give a login the rights of one kind of function. */
-  grantsSql(tables: TableNames, worker: Worker, login: string): readonly string[];
+  grantsSql(tables: TableNames, worker: WorkerKind, login: string): readonly string[];
 }
 
 /** One database under administration. */

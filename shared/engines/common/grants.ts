@@ -4,7 +4,7 @@ import { routines } from './routines.ts';
 export const workers = ['producer', 'relay', 'ingest', 'handler', 'consumer', 'maintain'] as const;
 
 /** A kind of function. */
-export type Worker = (typeof workers)[number];
+export type WorkerKind = (typeof workers)[number];
 
 const tables = [
   'outbox',
@@ -73,17 +73,17 @@ const table = {
 
 /** What each kind of function needs. The startup check, `relaybox grants` and the migrate function's logins all read this. */
 export const needs: {
-  readonly [Kind in Worker]: Needs & Record<keyof (typeof table)[Kind], readonly Privilege[]>;
+  readonly [Kind in WorkerKind]: Needs & Record<keyof (typeof table)[Kind], readonly Privilege[]>;
 } = table;
 
 /** The routines that a kind of function may execute: all of them if it runs the application's code. */
-export function routinesOf(worker: Worker): readonly string[] {
+export function routinesOf(worker: WorkerKind): readonly string[] {
   return ['producer', 'handler', 'consumer'].includes(worker) ? Object.values(routines) : [];
 }
 
 /** A login for the migrate function to create. */
 export interface NewLogin {
-  readonly for: readonly Worker[];
+  readonly for: readonly WorkerKind[];
   readonly user: string;
   /** Undefined for a login that uses IAM. */
   readonly password: string | undefined;

@@ -19,10 +19,10 @@ import type { FullInboxStore } from '../store/store.ts';
 import { consumedFormerly } from './earlier-releases.ts';
 import { notStored } from './ingest.ts';
 import {
-  Batch,
   logFields,
   queueSubject,
   type ReadOptions,
+  RecordReader,
   redeliver,
   type SqsBatchResponse,
 } from './records.ts';
@@ -100,7 +100,7 @@ class RecordConsumer<Payload, Tx> {
   /** Why the database is unavailable. Once this is set, no further record starts. */
   outage: string | undefined;
   readonly #options: ConsumeOptions<Payload, Tx>;
-  readonly #batch: Batch;
+  readonly #reader: RecordReader;
   readonly #fullMs: number;
   readonly #unfinished = new Map<SqsRecord, Unfinished>();
   /** FIFO groups, and records that have none. */
@@ -112,11 +112,11 @@ class RecordConsumer<Payload, Tx> {
 
   constructor(records: readonly SqsRecord[], options: ConsumeOptions<Payload, Tx>) {
     this.#options = options;
-    this.#batch = new Batch(options, () => `consumer:${options.consumer || 'default'}`);
+    this.#reader = new RecordReader(options, () => `consumer:${options.consumer || 'default'}`);
     this.#fullMs = this.#remainingMs();
     this.#groups = [...Map.groupBy(records, (record) => fifoGroupOf(record) ?? record).values()];
     const size = Math.min(options.parallelism ?? defaults.parallelism, this.#groups.length);
-    this.#slots = new Slots(size, this.#batch.telemetry.logger);
+    this.#slots = new Slots(size, this.#reader.telemetry.logger);
   }
 
   /** Returns the records that stay on the queue. Never rejects. */
@@ -140,7 +140,7 @@ class RecordConsumer<Payload, Tx> {
     if (obstacle) return obstacle;
     const read = await this.#receive(record);
     if ('unreadable' in read) {
-      this.#batch.noteUnreadable(record, read.unreadable.reason);
+      this.#reader.noteUnreadable(record, read.unreadable.reason);
       return { because: 'message' };
     }
     let unfinished: Unfinished | undefined;
@@ -149,9 +149,9 @@ class RecordConsumer<Payload, Tx> {
     return unfinished;
   }
 
-  /** Lambda did the polling, so the span only marks the arrival. An unreadable record gets no other span. */
+  /** Reads a record in a `receive` span. Lambda did the polling, so the span marks the arrival, or an unreadable record. */
   #receive(record: SqsRecord) {
-    const read = this.#batch.read(record);
+    const read = this.#reader.read(record);
     const subject = () =>
       queueSubject(record, this.#options.consumer, 'messages' in read ? read.messages : []);
     return traced('receive', subject, async (span) => {
@@ -172,9 +172,9 @@ class RecordConsumer<Payload, Tx> {
   }
 
   async #handle(record: SqsRecord, message: ReadMessage): Promise<Unfinished | undefined> {
-    const batch = this.#batch;
+    const reader = this.#reader;
     if (loopReason(message.headers, this.#options.maxHops) !== null) {
-      batch.note('HopLimit', record, message);
+      reader.note('HopLimit', record, message);
       return { because: 'message' };
     }
     const began = performance.now();
@@ -184,16 +184,16 @@ class RecordConsumer<Payload, Tx> {
     );
     const ms = performance.now() - began;
     if (end.kind === 'undone') {
-      batch.note(end.value ?? 'Duplicates', record, message);
+      reader.note(end.value ?? 'Duplicates', record, message);
       return undefined;
     }
     const unconnected = end.kind === 'failure' && CAUSES[end.failure.cause].alone === 'trade slot';
     if (unconnected && (await this.#slots.trade(end.failure.reason)))
       return this.#obstacle() ?? (await this.#handle(record, message));
-    batch.telemetry.count('HandlerMs', ms, batch.laneOf(message));
+    reader.telemetry.count('HandlerMs', ms, reader.laneOf(message));
     if (end.kind === 'failure') return this.#fail(record, message, end.failure);
     this.#slowestMs = Math.max(this.#slowestMs, ms);
-    batch.telemetry.count('Handled', 1, batch.laneOf(message));
+    reader.telemetry.count('Handled', 1, reader.laneOf(message));
     return undefined;
   }
 
@@ -204,9 +204,9 @@ class RecordConsumer<Payload, Tx> {
       this.outage = failure.reason;
       return { because: 'database' };
     }
-    const { telemetry } = this.#batch;
+    const { telemetry } = this.#reader;
     const { retryAfterSeconds: seconds } = failure;
-    telemetry.count(move === 'release' ? 'Released' : 'Retried', 1, this.#batch.laneOf(message));
+    telemetry.count(move === 'release' ? 'Released' : 'Retried', 1, this.#reader.laneOf(message));
     telemetry.logger.warn('A message was not handled and will stay on the queue', {
       ...logFields(record, message),
       kind,
@@ -244,7 +244,7 @@ class RecordConsumer<Payload, Tx> {
       if (await consumedFormerly(store, transaction, this.#options, read))
         return undo(transaction, 'Duplicates');
       const message = await readMessage<Payload>(toUnread(record, read, source), this.#options);
-      const logger = messageLogger(this.#batch.telemetry.logger, message);
+      const logger = messageLogger(this.#reader.telemetry.logger, message);
       const context = { headers: read.headers, correlationId: message.correlationId };
       await callHandler(context, () => handler(message, { ...tools, transaction, logger }));
       return commit(transaction, undefined);

@@ -10,7 +10,7 @@ import { traced } from '../../message/trace.ts';
 import { refusesRow } from '../store/database-errors.ts';
 import type { FullInboxStore, NewInboxRow } from '../store/store.ts';
 import { storedFormerly } from './earlier-releases.ts';
-import { Batch, queueSubject, type ReadOptions, redeliver, type SqsBatchResponse } from './records.ts';
+import { queueSubject, type ReadOptions, RecordReader, redeliver, type SqsBatchResponse } from './records.ts';
 
 /** Which inbox stores the records, and how. */
 export interface IngestOptions extends ReadOptions {
@@ -117,26 +117,26 @@ export function notStored(
 }
 
 /** A record and what it holds. Its messages are stored together or not at all. */
-type Arrival = { readonly record: SqsRecord } & ReturnType<Batch['read']>;
+type Arrival = { readonly record: SqsRecord } & ReturnType<RecordReader['read']>;
 
 /** Turns records into rows and writes them. It remembers the types it added, to wake their handlers. */
 export class Ingest {
   readonly #options: IngestOptions;
-  readonly #batch: Batch;
+  readonly #reader: RecordReader;
   readonly #addedTypes = new Set<string>();
 
   constructor(options: IngestOptions) {
     this.#options = options;
-    this.#batch = new Batch(options, (type) => (options.hasHandler?.(type) ? type : UNHANDLED_LANE));
+    this.#reader = new RecordReader(options, (type) => (options.hasHandler?.(type) ? type : UNHANDLED_LANE));
   }
 
   read(record: SqsRecord): Arrival {
-    return { record, ...this.#batch.read(record) };
+    return { record, ...this.#reader.read(record) };
   }
 
   /** Writes all rows or none. */
   async write(arrivals: readonly Arrival[]): Promise<void> {
-    const batch = this.#batch;
+    const reader = this.#reader;
     const entries = arrivals.flatMap(
       (arrival): { record: SqsRecord; row: NewInboxRow; message?: ReadMessage }[] => {
         const { record } = arrival;
@@ -160,12 +160,12 @@ export class Ingest {
     );
     for (const { record, row, message } of entries) {
       const { added, differs } = results.get(row) ?? {};
-      if (!message && !added) batch.telemetry.count('Duplicates', 1, UNREADABLE_TYPE);
-      else if (!message) batch.noteUnreadable(record, row.failedReason ?? '');
-      else if (!added) batch.note(differs ? 'DuplicatesThatDiffer' : 'Duplicates', record, message);
-      else if (row.failedReason !== null) batch.note('HopLimit', record, message);
+      if (!message && !added) reader.telemetry.count('Duplicates', 1, UNREADABLE_TYPE);
+      else if (!message) reader.noteUnreadable(record, row.failedReason ?? '');
+      else if (!added) reader.note(differs ? 'DuplicatesThatDiffer' : 'Duplicates', record, message);
+      else if (row.failedReason !== null) reader.note('HopLimit', record, message);
       else {
-        batch.telemetry.count('Ingested', 1, batch.laneOf(message));
+        reader.telemetry.count('Ingested', 1, reader.laneOf(message));
         this.#addedTypes.add(row.messageType);
       }
     }
@@ -176,7 +176,7 @@ export class Ingest {
     try {
       if (this.#addedTypes.size > 0) await this.#options.wake?.([...this.#addedTypes]);
     } catch (error) {
-      this.#batch.telemetry.logger.debug('Could not wake the handlers', { reason: errorText(error) });
+      this.#reader.telemetry.logger.debug('Could not wake the handlers', { reason: errorText(error) });
     }
   }
 

@@ -50,7 +50,7 @@ const MAX_LINES_PER_KIND = 20;
  * Reads one batch of records and reports on it. A sender chooses the types and the number of records, so neither
  * may decide how many metric series or log lines there are.
  */
-export class Batch {
+export class RecordReader {
   readonly telemetry: Telemetry;
   readonly #options: ReadOptions;
   readonly #allowed: ReadonlySet<string> | undefined;

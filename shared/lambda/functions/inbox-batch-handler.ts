@@ -1,7 +1,7 @@
 import type { ThrowsFailures } from '../../inbox/attempt/returned.ts';
 import type { Catalogue, MessageOf } from '../../message/catalogue.ts';
 import type { Message } from '../../message/message.ts';
-import type { InboxEngine } from '../runtime/engine.ts';
+import type { InboxConnector } from '../runtime/engine.ts';
 import type { HandlerContextOf } from '../transaction/bound-handler.ts';
 import { handlerFunction, type InboxHandlerFunction } from './inbox-handler.ts';
 import { type InboxBatchHandlerOptions, readBatchDefinition } from './inbox-handler-options.ts';
@@ -24,7 +24,7 @@ export type InboxBatchHandler<Tx> = <
 ) => InboxHandlerFunction;
 
 /** Binds `inboxBatchHandler` to an engine. */
-export function inboxBatchHandlerFor<Tx>(engine: InboxEngine<Tx>): InboxBatchHandler<Tx> {
+export function inboxBatchHandlerFor<Tx>(engine: InboxConnector<Tx>): InboxBatchHandler<Tx> {
   return (options: unknown, handler: unknown) =>
     handlerFunction(engine, readBatchDefinition<Tx>(options, handler));
 }

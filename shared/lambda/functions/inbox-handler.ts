@@ -8,7 +8,7 @@ import type { Catalogue } from '../../message/catalogue.ts';
 import type { Message } from '../../message/message.ts';
 import { type Waker, wakeTypes } from '../../publish/waker.ts';
 import { once, parallelismOf, sharedConnections } from '../runtime/connections.ts';
-import type { InboxConnections, InboxEngine } from '../runtime/engine.ts';
+import type { InboxConnections, InboxConnector } from '../runtime/engine.ts';
 import { harnessOf } from '../runtime/harness.ts';
 import { type Invocation, type InvocationContext, invocation, startOnce } from '../runtime/invocation.ts';
 import { countZeros } from '../runtime/telemetry.ts';
@@ -68,7 +68,7 @@ export interface InboxHandler<Tx> {
 
 /** What a function sets up at its first invocation. */
 interface Started<Tx> {
-  readonly engine: InboxEngine<Tx>;
+  readonly engine: InboxConnector<Tx>;
   readonly types: readonly (DefinedType<Tx> & { readonly remembered: Remembered })[];
   readonly settings: Settings;
   readonly connections: InboxConnections<Tx>;
@@ -80,13 +80,13 @@ interface Started<Tx> {
 const WATCHED: readonly MetricName[] = ['Handled', 'Failed', 'LostLeases'];
 
 /** Binds `inboxHandler` to an engine. It checks its options immediately, and connects at the first event. */
-export function inboxHandlerFor<Tx>(engine: InboxEngine<Tx>): InboxHandler<Tx> {
+export function inboxHandlerFor<Tx>(engine: InboxConnector<Tx>): InboxHandler<Tx> {
   return (first: unknown, second?: unknown) => handlerFunction(engine, readDefinition<Tx>(first, second));
 }
 
 /** The function that runs a definition's handlers. */
 export function handlerFunction<Tx>(
-  engine: InboxEngine<Tx>,
+  engine: InboxConnector<Tx>,
   { name, options, types: given }: HandlerDefinition<Tx>,
 ): InboxHandlerFunction {
   const types = given.map((type) => ({ ...type, remembered: {} }));

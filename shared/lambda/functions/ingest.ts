@@ -9,7 +9,7 @@ import { reread } from '../../inbox/sqs/reread.ts';
 import type { SqsRecord } from '../../message/envelope/record.ts';
 import { wakeTypes } from '../../publish/waker.ts';
 import { checkPerConnection, once, sharedConnections } from '../runtime/connections.ts';
-import type { InboxEngine } from '../runtime/engine.ts';
+import type { InboxConnector } from '../runtime/engine.ts';
 import { isSweep, recordsOf, SWEEPS } from '../runtime/event.ts';
 import { type Invocation, type InvocationContext, invocation } from '../runtime/invocation.ts';
 import { inboxWakers } from '../runtime/wake.ts';
@@ -47,7 +47,9 @@ const POOL_SIZE = 2;
 const REREAD_EVERY_MS = 60_000;
 
 /** Binds the ingest function to an engine. It checks options at once, and connects at the first event. */
-export function ingestFor<Tx>(engine: InboxEngine<Tx>): (options?: IngestFunctionOptions) => IngestFunction {
+export function ingestFor<Tx>(
+  engine: InboxConnector<Tx>,
+): (options?: IngestFunctionOptions) => IngestFunction {
   return (options = {}) => {
     checkOptions('createIngest', options, ingestRules);
     const start = once(async () => openInbox(engine, options));
@@ -60,7 +62,7 @@ export function ingestFor<Tx>(engine: InboxEngine<Tx>): (options?: IngestFunctio
   };
 }
 
-function openInbox<Tx>(engine: InboxEngine<Tx>, options: IngestFunctionOptions) {
+function openInbox<Tx>(engine: InboxConnector<Tx>, options: IngestFunctionOptions) {
   const { settings = readSettings(process.env, engine), maxRetries } = options;
   const { consumer = settings.consumer, source = settings.inboxSource } = options;
   if (source === undefined) {

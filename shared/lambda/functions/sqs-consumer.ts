@@ -9,7 +9,7 @@ import type { ReadOptions, SqsBatchResponse } from '../../inbox/sqs/records.ts';
 import type { Catalogue } from '../../message/catalogue.ts';
 import { catalogue } from '../../message/schema.ts';
 import { once, parallelismOf, sharedConnections } from '../runtime/connections.ts';
-import type { InboxEngine } from '../runtime/engine.ts';
+import type { InboxConnector } from '../runtime/engine.ts';
 import { recordsOf } from '../runtime/event.ts';
 import { harnessOf } from '../runtime/harness.ts';
 import { type InvocationContext, invocation, startOnce } from '../runtime/invocation.ts';
@@ -71,7 +71,7 @@ export type SqsConsumerFunction = (event: unknown, context?: InvocationContext) 
 
 /** Binds `sqsConsumer` to an engine. It checks options at once, and connects at the first event. */
 export function sqsConsumerFor<Tx>(
-  engine: InboxEngine<Tx>,
+  engine: InboxConnector<Tx>,
 ): <Payload = unknown, Returned = unknown, Messages extends Catalogue = Catalogue>(
   options: SqsConsumerOptions<Payload, Messages>,
   handler: GivenHandler<Payload, Tx, Returned, Messages>,

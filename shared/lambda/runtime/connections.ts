@@ -11,7 +11,7 @@ import { Halt } from '../../core/halt.ts';
 import { waitBriefly, within } from '../../core/time-limit.ts';
 import type { Admin, AdminEngine } from '../../engines/common/admin.ts';
 import type { ConnectOptions } from '../../engines/common/connection-settings.ts';
-import type { Worker } from '../../engines/common/grants.ts';
+import type { WorkerKind } from '../../engines/common/grants.ts';
 import { connectionSettings } from '../settings/database.ts';
 import type { Settings } from '../settings/environment.ts';
 import type { Connector, WorkerConnections } from './engine.ts';
@@ -145,7 +145,7 @@ export function once<T>(work: () => Promise<T>): () => Promise<T> {
  * The startup check, once for each connection. A new connection may lead to another server, whose sequences a restore or
  * logical replication has left behind.
  */
-export function checkPerConnection(connections: WorkerConnections, worker: Worker): () => Promise<void> {
+export function checkPerConnection(connections: WorkerConnections, worker: WorkerKind): () => Promise<void> {
   const checked = new WeakSet<object>();
   return async () => {
     const connection = (await connections.nextConnection?.()) ?? connections;

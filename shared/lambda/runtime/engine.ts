@@ -1,6 +1,6 @@
 import type { SqlExecutor } from '../../core/executor.ts';
 import type { ConnectOptions } from '../../engines/common/connection-settings.ts';
-import type { Worker } from '../../engines/common/grants.ts';
+import type { WorkerKind } from '../../engines/common/grants.ts';
 import type { FullInboxStore } from '../../inbox/store/store.ts';
 import type { ProducerStore } from '../../outbox/producer.ts';
 import type { FullOutboxStore } from '../../outbox/store/store.ts';
@@ -30,7 +30,7 @@ export interface Connector<Connections> {
 /** What every worker needs. */
 export interface WorkerConnections {
   /** Throws `SchemaError` if a migration or a grant that this worker needs is missing. */
-  check(worker: Worker): Promise<void>;
+  check(worker: WorkerKind): Promise<void>;
   /** Identifies the connection that the next statement would use. It opens one if none is alive. */
   nextConnection?(): Promise<object>;
   /** Closes every connection, idle or not. */
@@ -50,7 +50,7 @@ export interface InboxConnections<Tx> extends WorkerConnections {
 }
 
 /** What handlers run on: an engine, or only an inbox store. */
-export type InboxEngine<Tx> = Connector<InboxConnections<Tx>> & Partial<Pick<Engine<Tx>, 'lazy'>>;
+export type InboxConnector<Tx> = Connector<InboxConnections<Tx>> & Partial<Pick<Engine<Tx>, 'lazy'>>;
 
 /** The stores of one database. */
 export interface EngineConnections<Tx> extends RelayConnections, InboxConnections<Tx> {

@@ -5,7 +5,7 @@ import type { ThrowsFailures } from '../../inbox/attempt/returned.ts';
 import type { Catalogue, MessageOf } from '../../message/catalogue.ts';
 import type { Message } from '../../message/message.ts';
 import { TransactionScope } from '../../transaction/scope.ts';
-import type { EngineConnections, InboxConnections, InboxEngine } from '../runtime/engine.ts';
+import type { EngineConnections, InboxConnections, InboxConnector } from '../runtime/engine.ts';
 import { type BoundInbox, bindBoxes, bindInbox, type InboxBinding } from './bound-boxes.ts';
 import type { BoundOutbox, FullBoundOutbox } from './bound-outbox.ts';
 
@@ -55,7 +55,7 @@ export type GivenHandler<
   ThrowsFailures<Returned>;
 
 export interface BindOptions<Input, Tx> extends InboxBinding {
-  readonly engine: InboxEngine<Tx>;
+  readonly engine: InboxConnector<Tx>;
   readonly connections: EngineConnections<Tx> | InboxConnections<Tx>;
   readonly telemetry: Telemetry;
   /** Wakes the relay after a commit that added messages. */

@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, test } from 'vitest';
 import { Deadline } from '../../../shared/core/deadline.ts';
 import { silent } from '../../../shared/core/telemetry.ts';
-import { needs, tablesOf, type Worker } from '../../../shared/engines/common/grants.ts';
+import { needs, tablesOf, type WorkerKind } from '../../../shared/engines/common/grants.ts';
 import { postgresAdmin } from '../../../shared/engines/postgres/admin.ts';
 import { connect } from '../../../shared/engines/postgres/driver/connections.ts';
 import { checkSchema } from '../../../shared/engines/postgres/schema/check.ts';
@@ -74,7 +74,7 @@ test('every table that churns is vacuumed early', async () => {
   expect(rows.map(({ t }) => t).sort()).toEqual([names.outboxArchive, names.version]);
 });
 
-test.each<[string, RegExp, Worker?]>([
+test.each<[string, RegExp, WorkerKind?]>([
   ['DROP TABLE outbox_leases', /outbox_leases"? is missing/, 'relay'],
   ['DROP TABLE relaybox_workers', /relaybox_workers"? is missing/, 'relay'],
   ['DROP TABLE inbox_messages', /inbox_messages" is missing/, 'handler'],

@@ -1,7 +1,7 @@
 import pg from 'pg';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { makeProgram } from '../../../cli/program.ts';
-import { needs, rightsOf, type Worker, workers } from '../../../shared/engines/common/grants.ts';
+import { needs, rightsOf, type WorkerKind, workers } from '../../../shared/engines/common/grants.ts';
 import { connect } from '../../../shared/engines/postgres/driver/connections.ts';
 import { CATALOG_ONLY } from '../../../shared/engines/postgres/driver/settings.ts';
 import { postgresNames } from '../../../shared/engines/postgres/names.ts';
@@ -20,8 +20,8 @@ vi.setConfig({ testTimeout: 120_000 });
 const db = await postgres.createDatabase();
 const admin = await new pg.Client(db.url).connect();
 const names = postgresNames();
-const roleOf = (worker: Worker) => `grants_${process.pid}_${worker}`;
-const urlOf = (worker: Worker) => urlAs(db.url, roleOf(worker), 'x');
+const roleOf = (worker: WorkerKind) => `grants_${process.pid}_${worker}`;
+const urlOf = (worker: WorkerKind) => urlAs(db.url, roleOf(worker), 'x');
 
 async function printed(...args: string[]): Promise<string> {
   using write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);

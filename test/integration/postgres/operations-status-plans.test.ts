@@ -1,6 +1,6 @@
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { strandedKeys } from '../../../shared/engines/postgres/operations/maintenance.ts';
-import { sessionOn } from '../../../shared/engines/postgres/operations/session.ts';
+import { runnerOn } from '../../../shared/engines/postgres/operations/runner.ts';
 import {
   inboxLanes,
   inboxStatus,
@@ -78,7 +78,7 @@ it('loose scans stay one probe per step while the statistics know nothing of a f
     inboxLanes(tables, { limit: 500 }),
     strandedKeys(tables, { consumer: '', source: '', partitionKey: '' }),
   ]) {
-    const rows = await sessionOn(fresh.pool, tables).probe({
+    const rows = await runnerOn(fresh.pool, tables).probe({
       text: `EXPLAIN (ANALYZE, FORMAT JSON) ${text}`,
       values,
     });

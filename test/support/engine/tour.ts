@@ -2,7 +2,7 @@
 import middy from '@middy/core';
 import { expect } from 'vitest';
 import { Rejected, RetryAfter, Unavailable } from '../../../shared/core/errors.ts';
-import type { Worker } from '../../../shared/engines/common/grants.ts';
+import type { WorkerKind } from '../../../shared/engines/common/grants.ts';
 import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
 import { ingestFor } from '../../../shared/lambda/functions/ingest.ts';
 import { maintainFor } from '../../../shared/lambda/functions/maintain.ts';
@@ -18,7 +18,7 @@ import { adminEngine, lambdaEngine } from './lambda.ts';
 import type { EngineDatabase } from './test-engine.ts';
 import { daysAgo } from './values.ts';
 
-type SettingsOf = (worker: Worker) => Settings;
+type SettingsOf = (worker: WorkerKind) => Settings;
 
 const messageType = 'order.placed';
 const signed = { by: 'tester', reason: 'a test' };
@@ -83,7 +83,7 @@ const mixed = () => [
 /** Starts from empty tables. `db` only arranges and inspects. Returns the doctor's findings. */
 export async function tour(
   db: EngineDatabase,
-  urlOf: (worker: Worker) => string,
+  urlOf: (worker: WorkerKind) => string,
 ): Promise<DoctorResponse['findings']> {
   const of: SettingsOf = (worker) => settingsAt(urlOf(worker));
   await db.clear();

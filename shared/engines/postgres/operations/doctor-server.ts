@@ -11,10 +11,10 @@ import type { Rows } from '../../../operations/port.ts';
 import type { Row } from '../../../operations/rows.ts';
 import { tablesOf } from '../../common/grants.ts';
 import { statement } from '../driver/statement.ts';
-import type { Session } from './session.ts';
+import type { StatementRunner } from './runner.ts';
 
 /** The doctor's checks of the server and of the connection to it. */
-export function serverChecks({ query }: Session): readonly Check[] {
+export function serverChecks({ query }: StatementRunner): readonly Check[] {
   const each = (sql: string, find: (row: Row) => Iterable<Found>) => async () =>
     (await query({ text: sql })).flatMap((row) => [...find(row)]);
   return [
@@ -133,6 +133,6 @@ FROM unnest(${$.tables}::text[]) AS t`,
 });
 
 /** The figures behind the database's metrics. */
-export function readVitals({ query, names }: Session): Rows {
+export function readVitals({ query, names }: StatementRunner): Rows {
   return query(vitals(names, { tables: tablesOf(names) }));
 }

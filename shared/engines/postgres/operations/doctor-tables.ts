@@ -21,14 +21,14 @@ import { schemaDrift } from '../schema/drift.ts';
 import { numberRowsSql, sequenceDrift } from '../schema/sequences.ts';
 import { DISCARDED, PROCESSED, PROCESSING } from '../sql.ts';
 import { orphanedKeys } from './outbox-decisions.ts';
-import type { Session } from './session.ts';
+import type { StatementRunner } from './runner.ts';
 import { outboxLanesSql } from './status.ts';
 
 /** The most rows that one check reads. */
 const SAMPLE = 5000;
 
 /** The doctor's checks of the tables and their rows. */
-export function tableChecks({ names, read, inspect }: Session): readonly Check[] {
+export function tableChecks({ names, read, inspect }: StatementRunner): readonly Check[] {
   type Find = (rows: readonly Row[]) => readonly Found[];
   const rows = (check: string, query: Statement, find: Find): Check => ({
     check,

@@ -5,7 +5,7 @@ import { statement } from '../driver/statement.ts';
 import { keyValues, lockKeysOfRows, refreshKeys } from '../inbox/keys.ts';
 import type { Names } from '../names.ts';
 import { DISCARDED, FAILED, PENDING, PROCESSING } from '../sql.ts';
-import type { Query, Session } from './session.ts';
+import type { Query, StatementRunner } from './runner.ts';
 import { noteAndError, withHeader } from './shared.ts';
 
 export const locateInbox = statement({
@@ -62,14 +62,14 @@ RETURNING i.id`;
   },
 });
 
-export function inboxChanges(session: Session): InboxChanges {
-  const { names } = session;
+export function inboxChanges(runner: StatementRunner): InboxChanges {
+  const { names } = runner;
   return {
-    locate: (ids) => session.query(locateInbox(names, { ids })),
-    requeue: (ids) => withKeys(session, ids, (query) => query(requeueInbox(names, { ids }))),
-    discard: (ids, note) => withKeys(session, ids, (query) => query(discardInbox(names, { ids, note }))),
+    locate: (ids) => runner.query(locateInbox(names, { ids })),
+    requeue: (ids) => withKeys(runner, ids, (query) => query(requeueInbox(names, { ids }))),
+    discard: (ids, note) => withKeys(runner, ids, (query) => query(discardInbox(names, { ids, note }))),
     replace: ({ id, copyId, payload, note }) =>
-      withKeys(session, [id], async (query) => {
+      withKeys(runner, [id], async (query) => {
         const rows = await query(replaceInbox(names, { id, copyId, payload, note }));
         return rows.length === 0 ? [] : query(requeueInbox(names, { ids: [id] }));
       }),
@@ -78,12 +78,16 @@ export function inboxChanges(session: Session): InboxChanges {
 }
 
 /** Follows the rules in `inbox/keys.ts`: lock the keys, change the rows, refresh the heads, all in one transaction. */
-export function withKeys(session: Session, ids: readonly string[], change: (query: Query) => Rows): Rows {
-  return session.transaction(async (query) => {
+export function withKeys(
+  runner: StatementRunner,
+  ids: readonly string[],
+  change: (query: Query) => Rows,
+): Rows {
+  return runner.transaction(async (query) => {
     // This also creates missing key rows.
-    const keys = await query(lockKeysOfRows(session.names, { ids }));
+    const keys = await query(lockKeysOfRows(runner.names, { ids }));
     const changed = await change(query);
-    await refresh(query, session.names, keys);
+    await refresh(query, runner.names, keys);
     return changed;
   });
 }

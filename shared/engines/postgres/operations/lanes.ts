@@ -4,7 +4,7 @@ import type { LaneName } from '../../../operations/responses.ts';
 import { type Bind, composed, type Statement, statement } from '../driver/statement.ts';
 import { inLane, LANE } from '../inbox/lanes.ts';
 import type { Names } from '../names.ts';
-import type { Session } from './session.ts';
+import type { StatementRunner } from './runner.ts';
 import { iso } from './shared.ts';
 
 const pauseColumns = `${iso('paused_at_utc')} AS since, ${iso('paused_until_utc')} AS until, paused_by, paused_reason`;
@@ -53,7 +53,10 @@ WHERE ${inLane($)} AND throttled_until_utc > now()
 RETURNING true AS ran`,
 });
 
-export function pausesOf({ query, names }: Session): Pick<Operations, 'pause' | 'resume' | 'endHold'> {
+export function pausesOf({
+  query,
+  names,
+}: StatementRunner): Pick<Operations, 'pause' | 'resume' | 'endHold'> {
   return {
     pause: (lane, request) => query(pause(names, lane, request)),
     resume: (lane) => query(resume(names, lane)),

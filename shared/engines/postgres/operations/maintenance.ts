@@ -4,7 +4,7 @@ import { headOf, keyIdentity, lockKeys, sameKey, standing } from '../inbox/keys.
 import { DISCARDED, FAILED, PROCESSED } from '../sql.ts';
 import { keysIn, refresh, withKeys } from './inbox-decisions.ts';
 import { orphanedKeys, releaseFollowers } from './outbox-decisions.ts';
-import type { Session } from './session.ts';
+import type { StatementRunner } from './runner.ts';
 
 const batchLimit = 1000;
 /** Rows per index to search for ones that another program ended without an end time. */
@@ -135,11 +135,11 @@ const forgetWorkers = statement({
   sql: (names) => `DELETE FROM ${names.workers} WHERE last_cycle_at_utc < now() - interval '30 days'`,
 });
 
-export function repairsOf(session: Session): Repairs {
-  const { names, probe, change } = session;
+export function repairsOf(runner: StatementRunner): Repairs {
+  const { names, probe, change } = runner;
   return {
     async normalise() {
-      await session.query(forgetWorkers(names, {}));
+      await runner.query(forgetWorkers(names, {}));
       let changed = 0;
       for (const repair of [normaliseOutbox, normaliseInbox, reopenInbox])
         changed += await change(repair(names, {}));
@@ -151,11 +151,11 @@ export function repairsOf(session: Session): Repairs {
     keyColumns: keyIdentity,
     keys: ([consumer, source, partitionKey]) => probe(checkKeys(names, { consumer, source, partitionKey })),
     refreshKeys: (wrong) =>
-      session.transaction(async (query) => {
+      runner.transaction(async (query) => {
         await refresh(query, names, await query(lockKeys(names, keysIn(wrong))));
       }),
     heads: ([consumer, source, partitionKey]) =>
       probe(strandedKeys(names, { consumer, source, partitionKey })),
-    makeKeys: (ids) => withKeys(session, ids, async () => []),
+    makeKeys: (ids) => withKeys(runner, ids, async () => []),
   };
 }

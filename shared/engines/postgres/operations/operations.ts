@@ -14,7 +14,7 @@ import { listPage } from './list.ts';
 import { noteCycle, repairsOf, workerAges } from './maintenance.ts';
 import { outboxChanges } from './outbox-decisions.ts';
 import { purgesOf } from './purge.ts';
-import { type OperationsSource, ownerCheck, sessionOn } from './session.ts';
+import { type OperationsSource, ownerCheck, runnerOn } from './runner.ts';
 import { idsByEnding, showMessage } from './show.ts';
 import { figures, inboxLanes, outboxLanes } from './status.ts';
 import { tracesOf } from './trace.ts';
@@ -29,8 +29,8 @@ export interface PostgresOperationsOptions {
 /** Operators' commands and maintenance on PostgreSQL. */
 export function postgresOperations({ source, tables, leases }: PostgresOperationsOptions): EngineOperations {
   const names = postgresNames(tables);
-  const session = sessionOn(source, names, ownerCheck(source, names));
-  const { read, probe } = session;
+  const runner = runnerOn(source, names, ownerCheck(source, names));
+  const { read, probe } = runner;
   const operations: Operations = {
     checkSchema: () => checkSchema(source, names),
     workerAges: (prefix) => read(workerAges(names, { pattern: `${prefix}%` })),
@@ -42,15 +42,15 @@ export function postgresOperations({ source, tables, leases }: PostgresOperation
       const [row] = await probe(idsByEnding(names, search, box));
       return { ids: row?.textOrNull('ids')?.split(',') ?? [], more: row?.flag('more') ?? false };
     },
-    ...tracesOf(session),
-    ...pausesOf(session),
-    outbox: outboxChanges(session, leases),
-    inbox: inboxChanges(session),
-    purges: purgesOf(session),
-    vitals: () => readVitals(session),
-    checks: [...serverChecks(sessionOn(source, names)), ...tableChecks(session)],
+    ...tracesOf(runner),
+    ...pausesOf(runner),
+    outbox: outboxChanges(runner, leases),
+    inbox: inboxChanges(runner),
+    purges: purgesOf(runner),
+    vitals: () => readVitals(runner),
+    checks: [...serverChecks(runnerOn(source, names)), ...tableChecks(runner)],
   };
-  return { operations, maintenance: maintenanceOn(operations, repairsOf(session)) };
+  return { operations, maintenance: maintenanceOn(operations, repairsOf(runner)) };
 }
 
 /**

@@ -3,7 +3,7 @@ import { type Placeholders, statement } from '../driver/statement.ts';
 import { bucketOf, type Names } from '../names.ts';
 import { blocking, fenced } from '../outbox/predicates.ts';
 import { DISCARDED, FAILED, PENDING, PROCESSED, PROCESSING } from '../sql.ts';
-import type { Session } from './session.ts';
+import type { StatementRunner } from './runner.ts';
 import { age, noteAndError, withHeader } from './shared.ts';
 
 /** Parked rows that one statement releases per key. The relay releases the rest as it settles these. */
@@ -131,15 +131,15 @@ FROM page ORDER BY destination, partition_key`;
   },
 });
 
-export function outboxChanges(session: Session, leases: OutboxLeases): OutboxChanges {
-  const { names, write } = session;
+export function outboxChanges(runner: StatementRunner, leases: OutboxLeases): OutboxChanges {
+  const { names, write } = runner;
   return {
     leases,
-    locate: (ids) => session.query(locateOutbox(names, { ids })),
+    locate: (ids) => runner.query(locateOutbox(names, { ids })),
     requeue: (lease, ids) => write(requeueOutbox(names, { ...lease, ids })),
     replace: (lease, change) => write(replaceOutbox(names, { ...lease, ...change })),
     discard: (lease, ids, note) =>
-      session.transaction(async (query) => {
+      runner.transaction(async (query) => {
         const rows = await query(discardOutbox(names, { ...lease, ids, note }));
         const keys = [...new Set(rows.flatMap((row) => row.textOrNull('partition_key') ?? []))];
         if (keys.length > 0) await query(releaseFollowers(names, { ...lease, keys }));

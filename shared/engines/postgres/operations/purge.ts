@@ -3,7 +3,7 @@ import type { Purgeable } from '../../../operations/responses.ts';
 import { type Placeholders, statement } from '../driver/statement.ts';
 import type { Names } from '../names.ts';
 import { DISCARDED, PROCESSED } from '../sql.ts';
-import type { Session } from './session.ts';
+import type { StatementRunner } from './runner.ts';
 import { scanLimit } from './shared.ts';
 
 /** Each `where` repeats the predicate of that table's index of ended rows. */
@@ -45,7 +45,7 @@ SELECT count(*) AS count, to_json(max(${ended})) #>> '{}' AS reached FROM remove
   },
 });
 
-export function purgesOf({ names, read, write }: Session): Purges {
+export function purgesOf({ names, read, write }: StatementRunner): Purges {
   /** Where the last full batch ended. While a snapshot is held, a batch that starts earlier walks all removed rows. */
   const bookmarks = new Map<Purgeable, string>();
 

@@ -5,7 +5,7 @@ import type { Names } from '../names.ts';
 import { DISCARDED, PROCESSED } from '../sql.ts';
 import { inBacklog } from './backlog.ts';
 import { inState, listedColumns } from './list.ts';
-import type { Session } from './session.ts';
+import type { StatementRunner } from './runner.ts';
 import { iso } from './shared.ts';
 
 /** The statements that only `trace` needs. */
@@ -13,7 +13,7 @@ export function tracesOf({
   names,
   read,
   probe,
-}: Session): Pick<Operations, 'search' | 'archive' | 'archived'> {
+}: StatementRunner): Pick<Operations, 'search' | 'archive' | 'archived'> {
   return {
     search({ box, stretch, around = 0, ...values }) {
       const [at, age] = typeof around === 'string' ? [around, null] : [null, around];

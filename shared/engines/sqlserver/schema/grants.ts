@@ -1,11 +1,11 @@
 import { ConfigurationError } from '../../../core/errors.ts';
-import { type NewLogin, needs, routinesOf, type Worker } from '../../common/grants.ts';
+import { type NewLogin, needs, routinesOf, type WorkerKind } from '../../common/grants.ts';
 import type { Database } from '../driver/database.ts';
 import { type Names, quoted } from '../names.ts';
 import { permissionsOf } from './check.ts';
 
 /** The statements that give a database user what one kind of function needs. */
-export function grantsSql(names: Names, worker: Worker, login: string): string[] {
+export function grantsSql(names: Names, worker: WorkerKind, login: string): string[] {
   const calls = routinesOf(worker).map((routine) => ({
     object: `${names.schema}.${quoted(routine)}`,
     permission: 'EXECUTE',

@@ -15,7 +15,7 @@ import {
   postgresOperations,
   recordCycle,
 } from '../../../../shared/engines/postgres/operations/operations.ts';
-import { sessionOn } from '../../../../shared/engines/postgres/operations/session.ts';
+import { sessionOn } from '../../../../shared/engines/postgres/operations/runner.ts';
 import { Floors } from '../../../../shared/engines/postgres/outbox/floors.ts';
 import { outboxReads } from '../../../../shared/engines/postgres/outbox/read.ts';
 import { postgresOutboxStore } from '../../../../shared/engines/postgres/outbox/store.ts';

@@ -6,7 +6,7 @@ import type { Nesting } from '../../../../transaction/nesting.ts';
 import { BARE, type Sender } from '../../../../transaction/savepoints.ts';
 import type { TransactionScope } from '../../../../transaction/scope.ts';
 import { isSubmittable, type Submittable } from './cursor.ts';
-import { Session } from './session.ts';
+import { TxRoute } from './route.ts';
 
 /** `tx` on PostgreSQL: a `pg` client. A BEGIN on it opens a savepoint, and `release` does nothing. */
 export type PostgresTx = pg.PoolClient;
@@ -25,7 +25,7 @@ let prototype: object | undefined;
 
 /** Makes the application's `tx`. */
 export function transactionClient(scope: TransactionScope<PostgresTx>): { tx: PostgresTx; nesting: Nesting } {
-  const session = new Session(scope);
+  const route = new TxRoute(scope);
   const clients: Clients<PostgresTx> = clientsFrom(create);
 
   function create(sender: Sender): PostgresTx {
@@ -34,7 +34,7 @@ export function transactionClient(scope: TransactionScope<PostgresTx>): { tx: Po
       for (const listener of new Set([client, tx])) listener.emit('notice', notice);
     };
     return Object.assign(client, {
-      query: queryOf(session, sender, notice),
+      query: queryOf(route, sender, notice),
       connect: async (callback?: Callback) => {
         const lent = create({ kind: 'client' });
         callback?.(undefined, lent);
@@ -45,19 +45,18 @@ export function transactionClient(scope: TransactionScope<PostgresTx>): { tx: Po
         if (sender.kind === 'pooled' && !destroy) clients.giveBack(client);
       },
       setTypeParser(...args: Parameters<pg.TypeOverrides['setTypeParser']>) {
-        session.parsers ??= new pg.TypeOverrides();
-        session.parsers.setTypeParser(...args);
+        route.parsers ??= new pg.TypeOverrides();
+        route.parsers.setTypeParser(...args);
       },
-      getTypeParser: (oid: number, format?: 'text') =>
-        (session.parsers ?? pg.types).getTypeParser(oid, format),
-      getTransactionStatus: () => session.client?.getTransactionStatus() ?? (scope.closed ? 'I' : 'T'),
+      getTypeParser: (oid: number, format?: 'text') => (route.parsers ?? pg.types).getTypeParser(oid, format),
+      getTransactionStatus: () => route.client?.getTransactionStatus() ?? (scope.closed ? 'I' : 'T'),
       [CLIENTS]: clients,
-      [REAL_CLIENT]: () => session.client,
+      [REAL_CLIENT]: () => route.client,
     });
   }
 
   const tx = create(BARE);
-  return { tx, nesting: session.nesting };
+  return { tx, nesting: route.nesting };
 }
 
 /** Inherits from `pg.Client` without its constructor, which is too costly to run for each message. */
@@ -76,17 +75,17 @@ function factOf(fact: string) {
   };
 }
 
-function queryOf(session: Session, sender: Sender, notice: (notice: unknown) => void) {
+function queryOf(route: TxRoute, sender: Sender, notice: (notice: unknown) => void) {
   const from = { sender, notice };
   return (first: string | pg.QueryConfig | Submittable, ...rest: unknown[]): unknown => {
     if (isSubmittable(first)) {
-      session.submit(from, first, rest);
+      route.submit(from, first, rest);
       return first;
     }
     const { callback, ...config } = configOf(first, rest);
     const result =
       typeof config.text === 'string'
-        ? session.query(from, config)
+        ? route.query(from, config)
         : Promise.reject(new TypeError('tx.query expects a string, or an object with a text property'));
     if (callback === undefined) return result;
     result.then((rows) => callback(undefined, rows), callback);

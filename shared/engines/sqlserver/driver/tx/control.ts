@@ -21,7 +21,7 @@ export function controlOf(text: string): { readonly control: Control; readonly a
   return { control: (match[1] ?? match[2])?.toLowerCase() as Control, alone: match[0] === code };
 }
 
-export interface Batch {
+export interface SqlBatch {
   readonly writes: boolean;
   readonly sets: boolean;
   /** Its rollback to an earlier batch's savepoint, or else the last savepoint that it makes. */
@@ -29,7 +29,7 @@ export interface Batch {
 }
 
 /** @param text undefined for a request whose text we do not see */
-export function batchOf(text: string | undefined): Batch {
+export function batchOf(text: string | undefined): SqlBatch {
   const code = codeOf(text ?? '');
   const commands = [...code.matchAll(SAVEPOINT)].map(([, verb = '', quoted, plain = '']) => ({
     control: verb.toLowerCase() === 'save' ? ('begin' as const) : ('rollback' as const),

@@ -61,7 +61,7 @@ type Send = (statement: Statement) => Promise<DatabaseResult>;
  *
  * @param ready is awaited before each of them
  */
-export function sessionOn(source: OperationsSource, names: Names, ready?: () => Promise<void>) {
+export function runnerOn(source: OperationsSource, names: Names, ready?: () => Promise<void>) {
   async function within<T>(begin: string, work: (send: Send) => Promise<T>): Promise<T> {
     await ready?.();
     return await inTransaction(source, begin, work);
@@ -89,7 +89,7 @@ export function sessionOn(source: OperationsSource, names: Names, ready?: () => 
   };
 }
 
-export type Session = ReturnType<typeof sessionOn>;
+export type StatementRunner = ReturnType<typeof runnerOn>;
 
 /** Runs work in one short transaction. A connection that goes silent is closed, so its ROLLBACK fails at once. */
 async function inTransaction<T>(

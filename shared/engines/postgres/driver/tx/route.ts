@@ -26,8 +26,8 @@ const STATES_OF_TRANSACTION = ['25P02', '25006'];
 const TAGS = { begin: 'SAVEPOINT', commit: 'RELEASE', rollback: 'ROLLBACK' } as const;
 const AS_TEXT = { getTypeParser: () => String } as pg.CustomTypesConfig;
 
-/** What `tx` and all clients lent from it share: the way of their statements to the real connection. */
-export class Session {
+/** Carries statements to the real connection. `tx` and all clients lent from it share one. */
+export class TxRoute {
   readonly nesting: Nesting;
   /** Set by `tx.setTypeParser`. The real client would keep them for other messages. */
   parsers: pg.TypeOverrides | undefined;
