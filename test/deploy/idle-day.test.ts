@@ -17,10 +17,10 @@ import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import type { Publisher } from '../../shared/publish/publisher.ts';
 import { lambdaContext, sqsEvent } from '../../shared/testing/events.ts';
-import { onPausingCluster } from '../infra/kinds.ts';
 import { createDatabase } from '../support/database.ts';
 import { adminEngine, lambdaEngine } from '../support/engine/lambda.ts';
 import { order, settingsAt } from '../support/engine/tour.ts';
+import { onPausingCluster } from '../support/infra/kinds.ts';
 import { serveSecrets } from '../support/secrets-manager.ts';
 import { PausingDatabase } from './pausing-database.ts';
 

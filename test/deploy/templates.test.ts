@@ -4,8 +4,8 @@ import type { Stack } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { AwsSolutionsChecks } from 'cdk-nag';
 import { expect, test } from 'vitest';
-import { hostedDatabase, onPausingCluster } from '../infra/kinds.ts';
-import { theApp } from '../infra/the-app.ts';
+import { hostedDatabase, onPausingCluster } from '../support/infra/kinds.ts';
+import { theApp } from '../support/infra/the-app.ts';
 import { pythonEnvironment } from '../support/python.ts';
 
 const cfnLint = join(

@@ -3,7 +3,7 @@ import { CreateQueueCommand, ReceiveMessageCommand, SQSClient } from '@aws-sdk/c
 import { Template } from 'aws-cdk-lib/assertions';
 import { expect, inject, it } from 'vitest';
 import { localClient, queueAt } from '../../local/stand-ins/sqs.ts';
-import { existingDatabase, theApp } from '../infra/the-app.ts';
+import { existingDatabase, theApp } from '../support/infra/the-app.ts';
 
 const endpoint = inject('localstack');
 const events = new EventBridgeClient(localClient(endpoint));

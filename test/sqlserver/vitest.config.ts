@@ -1,5 +1,5 @@
 import { defineConfig } from 'vitest/config';
-import { onSqlServer } from '../support/engine/projects.ts';
+import { onSqlServer } from '../support/projects.ts';
 
 // The whole test run counts these suites as skipped where there is no server; who asks for them means them.
 if (!process.env['RELAYBOX_SQLSERVER_URL']) {

@@ -6,8 +6,8 @@ import { keyBucket } from '../../../shared/engines/sqlserver/names.ts';
 import { migrate } from '../../../shared/engines/sqlserver/schema/migrate.ts';
 import { TYPE } from '../../../shared/store-suite/inbox/harness.ts';
 import { LANE, outboxRow } from '../../../shared/store-suite/outbox/harness.ts';
-import { inboxStatements } from '../../unit/sqlserver/inbox-statements.ts';
-import { outboxStatements, names as recordedNames } from '../../unit/sqlserver/statements.ts';
+import { inboxStatements } from '../../support/sqlserver-inbox-statements.ts';
+import { outboxStatements, names as recordedNames } from '../../support/sqlserver-statements.ts';
 import { described, indexReads, isWide } from './index-reads.ts';
 import { type Check, names, plansIn, relay } from './lab.ts';
 

@@ -6,7 +6,7 @@ import { migrate } from '../../../shared/engines/sqlserver/schema/migrate.ts';
 import { foundationSql } from '../../../shared/engines/sqlserver/schema/migration-steps.ts';
 import { createSqlServerDatabase } from '../../support/engine/sqlserver-database.ts';
 import { sqlServerLegacySchema } from '../../support/legacy-schema.ts';
-import { names as recordedNames } from '../../unit/sqlserver/statements.ts';
+import { names as recordedNames } from '../../support/sqlserver-statements.ts';
 import * as errors from './errors.ts';
 import { type Check, type Effort, Lab, names } from './lab.ts';
 import * as locks from './locks.ts';

@@ -39,7 +39,7 @@ interface Declaration<Name extends string, Variant extends unknown[]> extends Tr
 }
 
 /**
- * Declares a statement. Add a call of it to `test/integration/postgres/statements/calls.ts`.
+ * Declares a statement. Add a call of it to `test/shared/engines/postgres/statements/calls.ts`.
  *
  * @example
  * const forget = statement({

@@ -1,0 +1,135 @@
+import { execFile } from 'node:child_process';
+import { createHmac } from 'node:crypto';
+import { cpSync } from 'node:fs';
+import { promisify } from 'node:util';
+import { Kysely, PostgresDialect } from 'kysely';
+import pg from 'pg';
+import { afterAll, beforeEach, expect, inject, onTestFinished, test, vi } from 'vitest';
+import { testRelaybox } from '../../shared/testing/index.ts';
+import { compile } from '../support/compile.ts';
+import { extract } from '../support/guides.ts';
+import { generatePrisma } from '../support/prisma.ts';
+
+const box = await testRelaybox({
+  url: inject('postgresUrl'),
+  migrations: `
+    CREATE TABLE orders (id text PRIMARY KEY, status text);
+    CREATE TABLE invoices (order_id text, total int, message_id text);
+    CREATE TABLE shipments (order_id text);
+    CREATE TABLE audit_log (message_id text, type text);
+    CREATE TABLE ledger (payment_id text, cents int);
+    CREATE TABLE reservations (order_id text CHECK (order_id <> 'sold-out'));
+    CREATE TABLE old_outbox (id int, type text, aggregate_id text, payload jsonb)`,
+});
+const pool = new pg.Pool({ connectionString: box.url }).on('error', () => undefined);
+beforeEach(() => box.reset().then(() => box.query('DELETE FROM orders; DELETE FROM invoices')));
+afterAll(() => pool.end().then(() => box.close()));
+
+test('the examples of publishing after a commit run', async () => {
+  const folder = extract('../producing');
+  await (await import(`${folder}/place-order.ts`)).handler({ orderId: 'a' }, box.context());
+  await (await import(`${folder}/own-transaction.ts`)).placeOrder(pool, 'b');
+  expect(await box.added()).toMatchObject([{ payload: { orderId: 'a' } }, { payload: { orderId: 'b' } }]);
+});
+
+const block = (guide: string, name: string | number = 1) => import(`${extract(guide)}/${name}.ts`);
+
+test("the README's example turns an order into an invoice", async () => {
+  const { placeOrder, writeInvoice } = await block('../../README');
+  await placeOrder({ orderId: 'a' }, box.context());
+  await box.runUntilIdle({ handlers: [writeInvoice] });
+  expect(await box.query('SELECT order_id FROM invoices')).toEqual([{ order_id: 'a' }]);
+});
+
+test.each([
+  ['../start', 'functions/write-invoice', 'order.placed', 'invoices'],
+  ['handle-once', 1, 'order.placed', 'shipments'],
+  ['handle-once', 'batch', 'order.placed', 'invoices'],
+  ['handle-once', 'audit', 'order.placed', 'audit_log'],
+  ['connect-your-database', 'tenant', 'order.placed', 'invoices'],
+  ['migrate', 'ledger', 'payment.made', 'ledger'],
+])('%s: example %s writes one row for a message that arrives twice', async (guide, name, type, table) => {
+  const { handler } = await block(guide, name);
+  const payload = { orderId: 'a', total: 5, paymentId: 'p', cents: 5 };
+  await box.deliver(handler, type, payload, { id: 'same' });
+  await box.deliver(handler, type, payload, { id: 'same' });
+  expect(await box.query(`SELECT FROM ${table}`)).toHaveLength(1);
+});
+
+test('a signed webhook that arrives three times is handled once, and an unsigned one never', async () => {
+  vi.stubEnv('RELAYBOX_DATABASE_URL', box.url);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { api, handler } = await import(`${extract('receive-foreign-events')}/webhook.ts`);
+  const post = async (id: string, secret: string) => {
+    const body = JSON.stringify({ id, type: 'payment.made', data: { cents: 7 } });
+    const headers = { 'x-signature': createHmac('sha256', secret).update(body).digest('hex') };
+    return (await api('s').request('/webhooks/payments', { method: 'POST', body, headers })).status;
+  };
+  const posts = [post('evt', 's'), post('evt', 's'), post('evt', 's'), post('other', 'wrong')];
+  expect(await Promise.all(posts)).toEqual([204, 204, 204, 401]);
+  await box.runUntilIdle({ handlers: [handler] });
+  expect(await box.received()).toMatchObject([{ id: 'evt', outcome: 'processed' }]);
+  expect(await box.query('DELETE FROM ledger WHERE cents = 7 RETURNING payment_id')).toEqual([
+    { payment_id: 'evt' },
+  ]);
+});
+
+test('the onFailed example announces a refused order', async () => {
+  const { handler } = await block('handle-failures', 2);
+  await box.deliver(handler, 'order.placed', { orderId: 'sold-out' }, { attempt: 6 });
+  expect(await box.added()).toMatchObject([{ messageType: 'order.refused' }]);
+});
+
+test('the examples of moving a backlog and keeping order run', async () => {
+  const client = await pool.connect();
+  onTestFinished(() => client.release());
+  await client.query(`INSERT INTO old_outbox VALUES (1, 'order.placed', 'a', '{}')`);
+  const { moveBatch } = await block('migrate', 'move-backlog');
+  expect([await moveBatch(client), await moveBatch(client)]).toEqual([1, 0]);
+  await client.query('BEGIN');
+  await (await block('keep-order')).cancelOrder(client, 'a');
+  await client.query('COMMIT');
+  expect(await box.added()).toMatchObject([
+    { messageType: 'order.placed', partitionKey: 'a' },
+    { messageType: 'order.cancelled', partitionKey: 'a' },
+  ]);
+});
+
+test('the examples of typed messages run', async () => {
+  const folder = extract('type-your-messages');
+  const { invoice, payments, audit } = await import(`${folder}/handlers.ts`);
+  await (await import(`${folder}/place-order.ts`)).handler({ orderId: 'a' }, box.context());
+  await box.runUntilIdle({ handlers: [invoice], consumers: [audit] });
+  await box.deliver(payments, 'payment.received', { cents: 1 });
+  expect(box.logs.map(({ message }) => message)).toEqual(expect.arrayContaining(['Invoiced', 'Paid']));
+});
+
+test('the examples of ORMs run', async () => {
+  const folder = extract('use-an-orm');
+  const prisma = await generatePrisma(7);
+  cpSync(`${prisma.folder}/generated`, `${folder}/generated`, { recursive: true });
+  await prisma.remove();
+  expect(await compile(`${folder}/with-prisma.ts`)).toBe('');
+  await (await import(`${folder}/place-order.ts`)).placeOrder(
+    new Kysely({ dialect: new PostgresDialect({ pool }) }),
+    'own',
+  );
+  for (const id of ['drizzle', 'kysely', 'knex', 'typeorm', 'prisma']) {
+    const { handler } = await import(`${folder}/with-${id}.ts`);
+    expect(await box.deliver(handler, 'order.placed', {}, { id })).toMatchObject({
+      outcome: 'processed',
+      reason: undefined,
+    });
+  }
+  expect(await box.query('SELECT FROM orders')).toHaveLength(6);
+}, 180_000);
+
+test('the example tests pass in node:test on an embedded server, and print no logs or metrics', async () => {
+  const { stdout } = await promisify(execFile)(
+    process.execPath,
+    ['--test', '--test-reporter=tap', 'shop.test.ts', 'unit.test.ts'],
+    { cwd: extract('test-your-handlers') },
+  );
+  expect(stdout).toContain('# pass 5');
+  expect(stdout).not.toContain('{"');
+}, 180_000);

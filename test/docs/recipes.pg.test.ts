@@ -1,0 +1,143 @@
+import { writeFileSync } from 'node:fs';
+import { MikroORM } from '@mikro-orm/postgresql';
+import { Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
+import { Sequelize } from 'sequelize';
+import { afterAll, beforeEach, describe, expect, inject, onTestFinished, test, vi } from 'vitest';
+import { fromKysely, postgresOutbox } from '../../shared/engines/postgres/index.ts';
+import { asPool, withTransaction } from '../../shared/lambda/postgres/index.ts';
+import { testRelaybox } from '../../shared/testing/index.ts';
+import { extract } from '../support/guides.ts';
+
+vi.setConfig({ testTimeout: 60_000 });
+
+const box = await testRelaybox({
+  url: inject('postgresUrl'),
+  migrations: 'CREATE TABLE orders (id text PRIMARY KEY)',
+});
+beforeEach(() => box.reset().then(() => box.query('DELETE FROM orders')));
+afterAll(() => box.close());
+
+const orders = async () => (await box.query('SELECT id FROM orders ORDER BY id')).map(({ id }) => id);
+const message = { destination: 'orders', messageType: 'order.placed', payload: {} };
+const refused = new Error('refused');
+
+test('the Hono route commits an order with its message, and nothing for a duplicate', async () => {
+  const { handler } = await import(`${extract('../producing')}/hono.ts`);
+  const event = {
+    version: '2.0',
+    rawPath: '/orders/a',
+    rawQueryString: '',
+    headers: { host: 'shop.example' },
+    requestContext: { domainName: 'shop.example', http: { method: 'PUT' } },
+  };
+  expect(await handler(event, box.context())).toMatchObject({ statusCode: 201 });
+  expect(await handler(event, box.context())).toMatchObject({ statusCode: 500 });
+  expect(await orders()).toEqual(['a']);
+  expect(await box.added()).toMatchObject([{ payload: { orderId: 'a' } }]);
+});
+
+test('the NestJS controller does the same with the login from the environment', async () => {
+  vi.stubEnv('RELAYBOX_DATABASE_URL', box.url);
+  const folder = extract('../producing');
+  writeFileSync(`${folder}/tsconfig.json`, '{ "compilerOptions": { "experimentalDecorators": true } }');
+  const { OrdersController } = await import(`${folder}/nest.ts`);
+  class Shop {}
+  Module({ controllers: [OrdersController] })(Shop);
+  const app = await NestFactory.create<NestFastifyApplication>(Shop, new FastifyAdapter(), { logger: false });
+  onTestFinished(() => app.close().then(() => void vi.unstubAllEnvs()));
+  await app.init();
+  const put = async () => (await app.inject({ method: 'PUT', url: '/orders/a' })).statusCode;
+  expect([await put(), await put()]).toEqual([200, 500]);
+  expect(await orders()).toEqual(['a']);
+  expect(await box.added()).toMatchObject([{ payload: { orderId: 'a' } }]);
+});
+
+interface Recipe {
+  insert(id: string): Promise<unknown>;
+  /** Inserts in a transaction of the ORM's, which then runs `after`. */
+  nested(id: string, after: () => Promise<void>): Promise<unknown>;
+}
+
+async function load(name: string) {
+  const folder = extract('use-an-orm');
+  const { current } = await import(`${folder}/borrow.ts`);
+  const { handler, sequelize, orm, Order } = await import(`${folder}/with-${name}.ts`);
+  const recipe: Recipe = sequelize
+    ? {
+        insert: (id) => Order.create({ id }),
+        nested: (id, after) =>
+          sequelize.transaction((transaction) => Order.create({ id }, { transaction }).then(after)),
+      }
+    : {
+        insert: (id) => orm.em.fork().insert(Order, { id }),
+        nested: (id, after) => orm.em.fork().transactional((em) => em.insert(Order, { id }).then(after)),
+      };
+  const run = (work: () => Promise<unknown>) =>
+    withTransaction(({ tx }) => current.run(asPool(tx), work), { context: box.context() });
+  return { ...recipe, handler, run };
+}
+
+describe.each(['sequelize', 'mikro-orm'])('the recipe for %s', (name) => {
+  test('writes in the transaction of each message', async () => {
+    const { handler } = await load(name);
+    for (const id of ['a', 'b'])
+      expect(await box.deliver(handler, 'order.placed', {}, { id })).toMatchObject({ outcome: 'processed' });
+    expect(await orders()).toEqual(['a', 'b']);
+  });
+
+  test('keeps transactions apart that run at once, and writes nothing outside one', async () => {
+    const { run, insert, nested } = await load(name);
+    await Promise.allSettled([
+      run(() => insert('kept')),
+      run(() => nested('undone', async () => {}).then(() => Promise.reject(refused))),
+      insert('outside'),
+    ]);
+    expect(await orders()).toEqual(['kept']);
+  });
+
+  test('rolls back only the nested transaction that failed', async () => {
+    const { run, insert, nested } = await load(name);
+    await run(async () => {
+      await insert('a');
+      await expect(nested('undone', () => Promise.reject(refused))).rejects.toBe(refused);
+      await nested('b', async () => {});
+    });
+    expect(await orders()).toEqual(['a', 'b']);
+  });
+
+  test("commits nothing if a nested rollback would undo another branch's write", async () => {
+    const { run, insert, nested } = await load(name);
+    const [begun, written] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const failing = async () => {
+      begun.resolve();
+      await written.promise;
+      throw refused;
+    };
+    const other = () => begun.promise.then(() => insert('other')).finally(written.resolve);
+    await expect(run(() => Promise.allSettled([nested('undone', failing), other()]))).rejects.toMatchObject({
+      name: 'TransactionError',
+    });
+    expect(await orders()).toEqual([]);
+  });
+});
+
+test('Sequelize and MikroORM add messages in transactions of their own', async () => {
+  const { fromSequelize } = await import(`${extract('use-an-orm')}/from-sequelize.ts`);
+  const sequelize = new Sequelize(box.url, { logging: false });
+  const orm = new MikroORM({ clientUrl: box.url, entities: [], discovery: { warnWhenNoEntities: false } });
+  onTestFinished(() => sequelize.close().then(() => orm.close()));
+  const outbox = postgresOutbox();
+  const add = (after: () => unknown) => [
+    sequelize.transaction((each) =>
+      outbox.add(fromSequelize(sequelize, each), [message, message]).then(after),
+    ),
+    orm.em
+      .fork()
+      .transactional((em) => outbox.add(fromKysely(em.getTransactionContext()), message).then(after)),
+  ];
+  await Promise.all(add(() => undefined));
+  await Promise.allSettled(add(() => Promise.reject(refused)));
+  expect(await box.added()).toHaveLength(3);
+});

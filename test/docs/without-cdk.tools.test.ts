@@ -1,0 +1,131 @@
+import { App, aws_lambda as lambda, Stack, aws_secretsmanager as secrets } from 'aws-cdk-lib';
+import { Template } from 'aws-cdk-lib/assertions';
+import { test } from 'vitest';
+import { Database, Relaybox } from '../../infra/index.ts';
+import { inline as code } from '../support/infra/inline.ts';
+import { statementsByRole } from '../support/infra/secured-app.ts';
+import { expectTables } from '../support/tables.ts';
+
+const KINDS = {
+  migrate: 'Migration',
+  relay: 'Relay',
+  ingest: 'Ingest',
+  handler: 'Handler',
+  consumer: 'Consumer',
+  maintain: 'Maintain',
+  producer: 'Producer',
+};
+
+function oneOfEach(): Template {
+  const stack = new Stack(new App({ context: { 'aws:cdk:bundling-stacks': [] } }), 'Shop');
+  const secret = secrets.Secret.fromSecretNameV2(stack, 'Login', 'login');
+  const database = Database.fromSecret(secret, { hostname: 'db', databaseName: 'app' });
+  const relaybox = new Relaybox(stack, 'Relaybox', {
+    source: 'shop',
+    database,
+    inboxes: [{ source: 'payments' }],
+  });
+  relaybox.addHandler('Handler', { messageType: 'order.placed', code });
+  relaybox.addConsumer('Consumer', { consumer: 'emails', source: 'payments', code });
+  relaybox.grantProduce(
+    new lambda.Function(relaybox, 'Producer', {
+      code,
+      handler: 'index.handler',
+      runtime: lambda.Runtime.NODEJS_24_X,
+    }),
+  );
+  return Template.fromStack(stack);
+}
+
+const template = oneOfEach();
+const resources = template.toJSON()['Resources'];
+const all = (type: string) =>
+  Object.entries(template.findResources(`AWS::${type}`)).map(([id, { Properties }]) => ({
+    id,
+    ...Properties,
+  }));
+const functions = Object.entries(KINDS).map(([kind, id]) => ({
+  kind,
+  ...all('Lambda::Function').find((fn) => fn.id.startsWith(`Relaybox${id}`)),
+}));
+const quoted = (text: string) => `\`${text}\``;
+
+function sizes(): string[][] {
+  return functions.slice(0, -1).map(({ kind, id, Timeout, MemorySize }) => {
+    const source = all('Lambda::EventSourceMapping').find(({ FunctionName }) => FunctionName.Ref === id);
+    const schedule = all('Scheduler::Schedule').find(({ Target }) => Target.Arn['Fn::GetAtt'][0] === id);
+    const queue = source && resources[source.EventSourceArn['Fn::GetAtt'][0]].Properties;
+    const trigger = source && [
+      `batch ${source.BatchSize}`,
+      `\`MaximumConcurrency\` ${source.ScalingConfig.MaximumConcurrency}`,
+      ...(source.FunctionResponseTypes ?? []).map(quoted),
+    ];
+    const settings = queue && [
+      `visibility ${queue.VisibilityTimeout} s`,
+      `retention ${queue.MessageRetentionPeriod} s`,
+      ...(queue.RedrivePolicy ? [`\`maxReceiveCount\` ${queue.RedrivePolicy.maxReceiveCount}`] : []),
+    ];
+    return [
+      kind,
+      `${Timeout} s`,
+      `${MemorySize} MB`,
+      schedule ? quoted(schedule.ScheduleExpression) : '',
+      trigger?.join(', ') ?? '',
+      settings?.join(', ') ?? '',
+    ];
+  });
+}
+
+/** One row for each set of functions, with the names that exactly those functions have. */
+function byFunctions(namesOf: (fn: (typeof functions)[number]) => string[]): string[][] {
+  const names = [...new Set(functions.flatMap(namesOf))];
+  const having = (name: string) => {
+    const kinds = functions.filter((fn) => namesOf(fn).includes(name)).map(({ kind }) => kind);
+    return kinds.length === functions.length ? 'all' : kinds.join(', ');
+  };
+  return [...Map.groupBy(names, having)].map(([kinds, group]) => [kinds, group.map(quoted).join(', ')]);
+}
+
+/** These have the same value in every deployment with the defaults. */
+const FIXED = /MONITORING|NAMESPACE|SECONDS|PARALLELISM/;
+const variables = () =>
+  byFunctions(({ Environment }) =>
+    Object.entries(Environment.Variables).map(([name, value]) =>
+      FIXED.test(name) ? `${name}=${value}` : name,
+    ),
+  );
+
+const actions = () =>
+  byFunctions(({ Role }) =>
+    (statementsByRole(template).get(Role['Fn::GetAtt'][0]) ?? []).flatMap(({ Action }) => Action),
+  );
+
+function alarms(): string[][] {
+  return all('CloudWatch::Alarm').map((alarm) => {
+    const stats = alarm.Metrics?.flatMap(({ MetricStat }) => MetricStat ?? []) ?? [
+      { Metric: alarm, Stat: alarm.Statistic, Period: alarm.Period },
+    ];
+    const metrics = new Set(
+      stats.map(({ Metric, Stat }) => `${Stat} of \`${Metric.Namespace} ${Metric.MetricName}\``),
+    );
+    const expression = alarm.Metrics?.find(
+      ({ Expression }) => Expression && !Expression.includes('m0'),
+    )?.Expression;
+    const below = alarm.ComparisonOperator === 'LessThanThreshold';
+    return [
+      /Monitoring(\D+?)[0-9A-F]{8}$/.exec(alarm.id)?.[1],
+      [...metrics].join(', ') + (expression ? `, as ${quoted(expression)}` : ''),
+      `${below ? '<' : '≥'} ${alarm.Threshold}${alarm.TreatMissingData === 'breaching' ? ', or no data' : ''}`,
+      `${alarm.DatapointsToAlarm} of ${alarm.EvaluationPeriods} × ${stats[0].Period} s`,
+    ];
+  });
+}
+
+test('the tables in docs/without-cdk.md are those of the template', async () => {
+  await expectTables('docs/without-cdk.md', {
+    '| Function | Timeout |': sizes(),
+    '| Functions | Variables |': variables(),
+    '| Functions | Actions |': actions(),
+    '| Alarm |': alarms(),
+  });
+});

@@ -1,0 +1,178 @@
+import { readFileSync } from 'node:fs';
+
+import { Template } from 'aws-cdk-lib/assertions';
+import { describe, expect, test, vi } from 'vitest';
+
+import { type IdleAssumptions, idleCost, type Resources } from '../../infra/cost/idle.ts';
+import { messagesCost } from '../../infra/cost/messages.ts';
+import { costTable, money, totalOf } from '../../infra/cost/table.ts';
+import type { Relaybox } from '../../infra/index.ts';
+import { inline } from '../support/infra/inline.ts';
+import { addHandlers, addSmallSystem } from '../support/infra/systems.ts';
+import { theApp } from '../support/infra/the-app.ts';
+import { expectTables } from '../support/tables.ts';
+
+vi.setConfig({ testTimeout: 90_000 });
+
+function appWith(context: Record<string, unknown> = {}, add?: (relaybox: Relaybox) => void): Resources {
+  const stack = theApp(context);
+  add?.(stack.relaybox);
+  return Template.fromStack(stack).toJSON()['Resources'];
+}
+
+const inbox = { 'relaybox:inboxes': [{ source: 'payments' }] };
+const empty = appWith();
+const small = appWith(inbox, addSmallSystem);
+// Ten handlers need more connections than the smallest instance has. Keep it anyway, so the totals compare.
+const ten = appWith(
+  { ...inbox, 'relaybox:acceptedFindings': [{ check: 'connections', reason: 'cost only' }] },
+  (relaybox) => addHandlers(relaybox, 10),
+);
+
+const alarmsIn = (resources: Resources) =>
+  Object.values(resources).filter(({ Type }) => Type === 'AWS::CloudWatch::Alarm').length;
+
+function idle(resources: Resources, over: Partial<IdleAssumptions> = {}) {
+  return idleCost(resources, { destinations: 1, messageTypes: 0, ...over });
+}
+
+function addHandler(relaybox: Relaybox): void {
+  relaybox.addHandler('OrderPlaced', { messageType: 'order.placed', code: inline });
+}
+
+function addConsumer(relaybox: Relaybox): void {
+  relaybox.addConsumer('Emails', { code: inline });
+}
+
+const full = appWith({ ...inbox, 'relaybox:monitoring': 'full' }, addSmallSystem);
+const furtherHandler =
+  (totalOf(idle(ten, { messageTypes: 10 })) -
+    totalOf(idle(appWith(inbox, addHandler), { messageTypes: 1 }))) /
+  9;
+
+const rowsOf = (table: string) =>
+  table
+    .split('\n')
+    .slice(2)
+    .map((line) => line.slice(2, -2).split(' | '));
+
+function systems() {
+  const all = [
+    ['empty app', empty, 0],
+    ['small system', small, 2],
+    ['ten handlers', ten, 10],
+    ['small system, `full`', full, 2],
+  ] as const;
+  return all.map(([name, resources, messageTypes]) => {
+    const parts = idle(resources, { messageTypes });
+    const watching = parts.filter((part) => ['Metrics', 'Alarms', 'Dashboard'].includes(part.name));
+    return [
+      name,
+      Object.keys(resources).length,
+      alarmsIn(resources),
+      money(totalOf(watching)),
+      money(totalOf(parts)),
+    ];
+  });
+}
+
+function changes() {
+  const more = (resources: Resources, messageTypes = 0) =>
+    signed(totalOf(idle(resources, { messageTypes })) - totalOf(idle(empty)));
+  const setting = (name: string, value: unknown, effect: string) => [
+    `\`${name}: ${value}\``,
+    effect,
+    more(appWith({ [`relaybox:${name}`]: value })),
+  ];
+  return [
+    setting('egress', 'nat', 'a NAT gateway replaces the three endpoints'),
+    setting('endpointZones', 2, 'endpoints are billed per Availability Zone'),
+    setting('multiAz', false, 'no standby, so a zone outage takes the database down'),
+    setting('sweepMinutes', 15, 'a lost wake delays a message by up to 15 minutes'),
+    setting('logins', 'iam', 'IAM logins need no secrets'),
+    ['the first inbox', 'a login, queue polling, a sweep and three alarm metrics', more(appWith(inbox))],
+    ['the first consumer', 'a login, queue polling and three alarm metrics', more(appWith({}, addConsumer))],
+    [
+      'the first handler',
+      'a login, queue polling, a sweep and one alarm metric',
+      more(appWith({}, addHandler), 1),
+    ],
+    ['each further handler', 'the same without the login', signed(furtherHandler)],
+  ];
+}
+
+function routes() {
+  const names = { eventbridge: 'EventBridge', sqs: 'SQS', sns: 'SNS' };
+  return (['eventbridge', 'sqs', 'sns'] as const).map((transport) => [
+    names[transport],
+    ...[1, 10].map((together) => money(totalOf(messagesCost({ transport, together })))),
+  ]);
+}
+
+test('the tables in docs/cost.md are those of the estimate', async () => {
+  await expectTables('docs/cost.md', {
+    '| part | calculation | $ a month': rowsOf(costTable(idle(empty))),
+    '| System |': systems(),
+    '| Change |': changes(),
+    '| Route |': routes(),
+    '| part | calculation | $ a million': rowsOf(
+      costTable(messagesCost({ transport: 'eventbridge', together: 1 })),
+    ),
+  });
+});
+
+test('the small system has at most ten alarms, and a further handler costs at most $1.50', () => {
+  expect(alarmsIn(small)).toBeLessThanOrEqual(10);
+  expect(furtherHandler).toBeLessThanOrEqual(1.5);
+});
+
+test('a trial costs what docs/deploying.md says', () => {
+  const dollars = totalOf(idle(appWith({ 'relaybox:trial': true }), { messageTypes: 1 })) / (730 / 24);
+  expect(readFileSync('docs/deploying.md', 'utf8')).toContain(`$${dollars.toFixed(1)}0`);
+});
+
+describe('the estimate', () => {
+  test('an unknown price shows as a question mark', () => {
+    const parts = idle(appWith({ 'relaybox:engine': 'sqlserver' }));
+    expect(parts.find(({ name }) => name.startsWith('Database sqlserver-ex'))?.dollars).toBeUndefined();
+    expect(costTable(parts)).toContain('| ? |');
+  });
+
+  test('a pausing cluster costs half a unit while sweeps keep it awake', () => {
+    const cluster = {
+      Type: 'AWS::RDS::DBCluster',
+      Properties: { ServerlessV2ScalingConfiguration: { MinCapacity: 0, MaxCapacity: 4 } },
+    };
+    const sweptBy = (ScheduleExpression: string) =>
+      idle({ cluster, sweep: { Type: 'AWS::Scheduler::Schedule', Properties: { ScheduleExpression } } }).find(
+        ({ name }) => name.startsWith('Aurora'),
+      )?.dollars;
+    expect(sweptBy('rate(1 minute)')).toBeCloseTo(43.8);
+    expect(sweptBy('cron(0 0/1 * * ? *)')).toBeCloseTo(4.745);
+  });
+
+  test('an alarm over metric math counts each metric', () => {
+    const Metrics = [{ Expression: 'a - b' }, { MetricStat: {} }, { MetricStat: {} }];
+    const parts = idle({ alarm: { Type: 'AWS::CloudWatch::Alarm', Properties: { Metrics } } });
+    expect(parts.find(({ name }) => name === 'Alarms')?.dollars).toBeCloseTo(0.2);
+  });
+});
+
+test('an alarm over all lanes counts each lane with that metric, and at least one', () => {
+  const query = (metric: string) => ({
+    Type: 'AWS::CloudWatch::Alarm',
+    Properties: { Metrics: [{ Expression: `SELECT MAX(${metric}) FROM SCHEMA("Relaybox", service, lane)` }] },
+  });
+  const of = (metric: string, destinations: number, messageTypes: number) =>
+    idle({ alarm: query(metric) }, { destinations, messageTypes }).find(({ name }) => name === 'Alarms')
+      ?.dollars;
+  expect(of('FailedMessages', 2, 3)).toBeCloseTo(0.5);
+  expect(of('UnknownDestinations', 2, 3)).toBeCloseTo(0.2);
+  expect(of('UnhandledTypes', 2, 3)).toBeCloseTo(0.3);
+  // An idle system never writes this metric.
+  expect(of('Retried', 2, 3)).toBeCloseTo(0.1);
+});
+
+function signed(dollars: number): string {
+  return `${dollars < 0 ? '−' : '+'}${Math.abs(dollars).toFixed(2)}`;
+}

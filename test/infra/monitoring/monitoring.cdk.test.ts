@@ -1,0 +1,341 @@
+import { readFileSync } from 'node:fs';
+import { Duration } from 'aws-cdk-lib';
+import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
+import { describe, expect, it, vi } from 'vitest';
+import { essentialMetrics } from '../../../shared/core/telemetry.ts';
+import { lambdaTelemetry } from '../../../shared/lambda/runtime/telemetry.ts';
+import { alarmsOf, bodyOf, monitored, textOf, widgetsOf } from '../../support/infra/monitoring-parts.ts';
+
+vi.setConfig({ testTimeout: 120_000 });
+
+/** A document's headings as GitHub anchors. */
+function anchorsOf(path: string): string[] {
+  return readFileSync(path, 'utf8')
+    .split('\n')
+    .filter((line) => /^#{1,6} /.test(line))
+    .map((line) =>
+      line
+        .replace(/^#+ /, '')
+        .toLowerCase()
+        .replace(/[^\p{L}\p{N} _-]/gu, '')
+        .replaceAll(' ', '-'),
+    );
+}
+
+const { stack: full } = monitored();
+const { stack: essential } = monitored(() => ({ level: 'essential' }));
+
+describe('each alarm', () => {
+  const alarms = alarmsOf(full);
+
+  it.each(Object.entries(alarms))('%s says what to do, and its runbook section exists', (_, alarm) => {
+    const text = textOf(alarm.AlarmDescription);
+    expect(text).toContain('relaybox doctor --function {Ref}');
+    const anchor = /docs\/metrics\.md#(\S+)$/.exec(text)?.[1];
+    expect(anchorsOf('docs/metrics.md')).toContain(anchor);
+    // CloudWatch allows 1,024 characters, and a function name can take up 64.
+    expect(text.length).toBeLessThan(900);
+  });
+
+  it('on a queue or a function does not start with the doctor, which sees neither', () => {
+    const texts = Object.values(alarms).map((alarm) => textOf(alarm.AlarmDescription));
+    const starts = (anchor: string) =>
+      new Set(
+        texts.filter((text) => text.endsWith(anchor)).map((text) => text.includes('Start with: relaybox')),
+      );
+    for (const anchor of ['#queueage', '#deadletters', '#functionerrors'])
+      expect(starts(anchor)).toEqual(new Set([false]));
+    expect(starts('#failedmessages')).toEqual(new Set([true]));
+  });
+
+  it.each(Object.entries(alarms))('%s handles missing data, and notifies on ALARM and OK', (_, alarm) => {
+    expect(alarm.TreatMissingData).toMatch(/^(breaching|notBreaching)$/);
+    expect(alarm.AlarmActions).toEqual([{ Ref: expect.stringContaining('Topic') }]);
+    expect(alarm.OKActions).toEqual(alarm.AlarmActions);
+  });
+
+  it.each(Object.entries(alarms))("%s fits CloudWatch's evaluation window", (_, alarm) => {
+    const period = alarm.Period ?? Math.max(...(alarm.Metrics ?? []).map((metric) => metric.Period ?? 60));
+    const isQuery = alarm.Metrics?.some(({ Expression = '' }) => Expression.startsWith('SELECT')) ?? false;
+    expect(period * alarm.EvaluationPeriods).toBeLessThanOrEqual(isQuery ? 3 * 3600 : 86_400);
+    expect(alarm.DatapointsToAlarm).toBeLessThanOrEqual(alarm.EvaluationPeriods);
+  });
+});
+
+describe('heartbeat alarms', () => {
+  it('cover only the relay and maintenance', () => {
+    const breaching = Object.entries(alarmsOf(full))
+      .filter(([, alarm]) => alarm.TreatMissingData === 'breaching')
+      .map(([id]) => id);
+    expect(breaching).toEqual(['MaintainNotRunning', 'RelayNotRunning']);
+  });
+
+  it('count only successful invocations', () => {
+    const { RelayNotRunning: alarm } = alarmsOf(full);
+    expect(alarm?.Metrics?.[0]).toMatchObject({ Expression: 'invocations - errors' });
+    expect(alarm).toMatchObject({
+      Threshold: 1,
+      ComparisonOperator: 'LessThanThreshold',
+      EvaluationPeriods: 5,
+    });
+  });
+
+  it('wait longer for an infrequent schedule', () => {
+    const every = Duration.minutes(30);
+    const { stack } = monitored(({ relay }) => ({ relay: { ...relay, every } }));
+    const alarms = alarmsOf(stack);
+    expect(alarms['RelayNotRunning']?.Metrics?.[1]).toMatchObject({ MetricStat: { Period: 1800 } });
+    expect(alarms['RelayNotRunning']?.EvaluationPeriods).toBe(3);
+    // A message whose wake was lost waits for the next sweep, which is normal.
+    expect(alarms['OldestDueAge']?.Threshold).toBe(3600);
+  });
+});
+
+describe('lane alarms', () => {
+  it.each([
+    ['OldestDueAge', 'MAX'],
+    ['UnknownDestinations', 'MAX'],
+    ['FailedMessages', 'MAX'],
+    ['BlockedKeys', 'MAX'],
+    ['UnavailableLanes', 'MAX'],
+    ['UnhandledTypes', 'MAX'],
+    ['ExpiredLeases', 'MAX'],
+    ['LostLeases', 'SUM'],
+    ['Retried', 'SUM'],
+    ['DuplicatesThatDiffer', 'SUM'],
+    ['HopLimit', 'SUM'],
+  ])('cover lanes that the template does not name: %s', (metric, aggregate) => {
+    const alarm = alarmsOf(full)[metric];
+    expect(alarm?.Metrics).toHaveLength(1);
+    expect(alarm?.Metrics?.[0]?.Expression).toBe(
+      `SELECT ${aggregate}(${metric.replace(/Age$/, 'AgeSeconds')}) FROM SCHEMA("Relaybox", service, lane) WHERE service = 'orders-service' GROUP BY lane ORDER BY MAX() DESC`,
+    );
+  });
+
+  it('fire on retries only after a full hour', () => {
+    const { Retried } = alarmsOf(full);
+    expect(Retried).toMatchObject({ EvaluationPeriods: 6, DatapointsToAlarm: 6, Threshold: 1 });
+    // The longest wait is five minutes plus a sweep, so every ten-minute period has an attempt.
+    expect(Retried?.Metrics?.[0]?.Period).toBe(600);
+  });
+
+  it('use a period of two maintenance cycles, so it always has data', () => {
+    const every = Duration.minutes(15);
+    const { stack } = monitored(({ maintain }) => ({ maintain: { ...maintain, every } }));
+    expect(alarmsOf(stack)['Storage']?.Period).toBe(1800);
+    expect(alarmsOf(stack)['FailedMessages']?.Metrics?.[0]?.Period).toBe(1800);
+  });
+});
+
+describe('infrequent maintenance', () => {
+  it('gets a warning if it makes alarms unreliable', () => {
+    const every = Duration.hours(6);
+    const { stack } = monitored(({ maintain }) => ({ maintain: { ...maintain, every } }));
+    Annotations.fromStack(stack).hasWarning(
+      '*',
+      Match.stringLikeRegexp('runs every 6 hours.*90 minutes or less'),
+    );
+    expect(alarmsOf(stack)['ExpiredLeases']).toMatchObject({ EvaluationPeriods: 1 });
+  });
+});
+
+describe('what alarms read', () => {
+  it('is what the functions write: at essential, one series with the worst lane', () => {
+    const written: string[] = [];
+    vi.spyOn(process.stdout, 'write').mockImplementation((line) => written.push(String(line)) > 0);
+    vi.stubEnv('POWERTOOLS_SERVICE_NAME', 'orders-service');
+    vi.stubEnv('RELAYBOX_MONITORING', 'essential');
+    const telemetry = lambdaTelemetry();
+    telemetry.count('OldestDueAgeSeconds', 7, 'orders');
+    telemetry.count('OldestDueAgeSeconds', 900, 'unknown');
+    telemetry.count('Claimed', 1, 'orders');
+    telemetry.flush();
+    vi.restoreAllMocks();
+    const blob = JSON.parse(written.join('')) as Record<string, unknown> & {
+      _aws: {
+        CloudWatchMetrics: { Namespace: string; Dimensions: string[][]; Metrics: { Name: string }[] }[];
+      };
+    };
+    const alarm = alarmsOf(essential)['OldestDueAge'];
+    expect(blob._aws.CloudWatchMetrics).toMatchObject([
+      { Namespace: alarm?.Namespace, Metrics: [{ Name: alarm?.MetricName }] },
+    ]);
+    expect(blob['OldestDueAgeSeconds']).toBe(900);
+    const dimensions = blob._aws.CloudWatchMetrics[0]?.Dimensions[0] ?? [];
+    expect(dimensions.sort().map((Name) => ({ Name, Value: blob[Name] }))).toEqual(alarm?.Dimensions);
+  });
+});
+
+describe('functions', () => {
+  it.each(['Relay', 'Maintain', 'Ingest', 'Handler'])(
+    '%s has alarms on errors, throttles, duration and dropped recursion',
+    (name) => {
+      const alarms = alarmsOf(full);
+      expect(alarms[`FunctionErrors${name}`]).toMatchObject({ MetricName: 'Errors', DatapointsToAlarm: 2 });
+      expect(alarms[`FunctionThrottles${name}`]).toMatchObject({
+        MetricName: 'Throttles',
+        DatapointsToAlarm: 2,
+      });
+      expect(alarms[`FunctionTimeouts${name}`]).toMatchObject({
+        MetricName: 'Duration',
+        Statistic: 'Maximum',
+      });
+      expect(alarms[`RecursionDrops${name}`]).toMatchObject({
+        MetricName: 'RecursiveInvocationsDropped',
+        EvaluationPeriods: 1,
+      });
+    },
+  );
+
+  it('alarm only when they come close to their timeout', () => {
+    const alarms = alarmsOf(full);
+    expect(alarms['FunctionTimeoutsRelay']?.Threshold).toBe(59_500);
+    expect(alarms['FunctionTimeoutsHandler']?.Threshold).toBe(29_500);
+  });
+
+  it('are watched even if they are added later', () => {
+    const { stack, monitoring, fn, queue } = monitored();
+    monitoring.addFunction({ name: 'Handler refund', function: fn('Refund', 10) });
+    monitoring.addDeadLetterQueue({ name: 'Async failures', queue: queue('Async') });
+    const alarms = alarmsOf(stack);
+
+    expect(alarms['FunctionErrorsHandlerrefund']).toBeDefined();
+    expect(alarms['DeadLettersAsyncfailures']).toBeDefined();
+    expect(bodyOf(stack)).toContain('Handler refund');
+  });
+});
+
+describe('application functions', () => {
+  it('can be watched too, both producers and queue consumers', () => {
+    const { stack, monitoring, fn, queue } = monitored();
+    monitoring.addFunction({ name: 'PlaceOrder', function: fn('PlaceOrder') });
+    monitoring.addConsumer({
+      name: 'Email',
+      function: fn('Email'),
+      queue: queue('Emails'),
+      deadLetterQueue: queue('EmailsDead'),
+    });
+    const alarms = alarmsOf(stack);
+    for (const id of [
+      'FunctionErrorsPlaceOrder',
+      'FunctionErrorsEmail',
+      'QueueAgeEmail',
+      'DeadLettersEmail',
+    ]) {
+      expect(alarms[id], id).toBeDefined();
+    }
+    expect(bodyOf(stack)).toContain('EmailsDead');
+  });
+});
+
+describe('queue and database alarms', () => {
+  it('fire on a single dead letter', () => {
+    expect(alarmsOf(full)['DeadLettersIngest']).toMatchObject({
+      MetricName: 'ApproximateNumberOfMessagesVisible',
+      Statistic: 'Maximum',
+      Threshold: 1,
+      EvaluationPeriods: 1,
+    });
+  });
+
+  it("fire when an inbox's queue is not being drained", () => {
+    expect(alarmsOf(full)['QueueAgeIngest']).toMatchObject({
+      MetricName: 'ApproximateAgeOfOldestMessage',
+      Threshold: 300,
+    });
+  });
+
+  it('fire at 80 % of the connection limit, if it is known', () => {
+    expect(alarmsOf(full)['DatabaseConnections']).toMatchObject({
+      Threshold: 80,
+      EvaluationPeriods: 3,
+    });
+    expect(alarmsOf(monitored(() => ({ database: {} })).stack)['DatabaseConnections']).toBeUndefined();
+  });
+});
+
+describe('the dashboard', () => {
+  it('shows the message flow from left to right', () => {
+    const widgets = widgetsOf(full);
+    const flow = ['Outbox →', 'Queues →', 'Inbox →', 'Handlers (p99 ms)'];
+    expect(flow.map((title) => widgets.find(({ properties }) => properties.title === title)?.x)).toEqual([
+      0, 6, 12, 18,
+    ]);
+  });
+
+  it('has no overlapping widgets', () => {
+    const taken = new Map<string, unknown>();
+    for (const { x, y, width, height, properties } of widgetsOf(full)) {
+      for (let column = x; column < x + width; column++) {
+        for (let row = y; row < y + height; row++) {
+          expect(taken.get(`${column},${row}`), properties.title).toBeUndefined();
+          taken.set(`${column},${row}`, properties.title ?? properties.markdown);
+        }
+      }
+    }
+  });
+
+  it('shows every alarm, including those added later', () => {
+    const { stack, monitoring, fn } = monitored();
+    monitoring.addFunction({ name: 'Handler refund', function: fn('Refund', 10) });
+    const alarms = Object.keys(Template.fromStack(stack).findResources('AWS::CloudWatch::Alarm'));
+    expect(widgetsOf(stack)[0]?.properties.alarms).toEqual(alarms);
+  });
+
+  it('has no graph without a metric, which CloudWatch refuses', () => {
+    const { stack } = monitored(() => ({ level: 'essential', database: {} }));
+    const graphs = widgetsOf(stack).filter(
+      ({ type, properties }) => type === 'metric' && properties.title !== 'Alarms',
+    );
+    for (const { properties } of graphs)
+      expect(properties.metrics?.length, properties.title).toBeGreaterThan(0);
+  });
+
+  it('can be left out', () => {
+    const { stack, monitoring } = monitored(() => ({ dashboard: false }));
+    expect(monitoring.dashboard).toBeUndefined();
+    Template.fromStack(stack).resourceCountIs('AWS::CloudWatch::Dashboard', 0);
+  });
+});
+
+describe('on an emulator', () => {
+  it('no alarm needs metric math or a query', () => {
+    const alarms = alarmsOf(monitored(() => ({ expressions: false })).stack);
+    expect(Object.values(alarms).filter(({ Metrics }) => Metrics !== undefined)).toEqual([]);
+    expect(alarms['RelayNotRunning']).toMatchObject({
+      MetricName: 'Invocations',
+      TreatMissingData: 'breaching',
+    });
+  });
+});
+
+it('a service name with a quote is refused, because queries cannot escape it', () => {
+  expect(() => monitored(() => ({ service: "o'brien" }))).toThrow(
+    "serviceName must not contain quotes: o'brien",
+  );
+});
+
+describe('the essential level', () => {
+  it('has exactly the alarms that the reference lists for it', () => {
+    const page = readFileSync('docs/metrics.md', 'utf8');
+    const section = page.split('\n## ').find((text) => text.startsWith('Essential')) ?? '';
+    const listed = section.match(/(?<=^### )\w+/gm) ?? [];
+    expect(Object.keys(alarmsOf(essential)).sort()).toEqual(listed.sort());
+  });
+
+  it('alarms only on metrics that the functions write at that level', () => {
+    const read = [
+      ...JSON.stringify(alarmsOf(essential)).matchAll(/"MetricName":"(\w+)","Namespace":"Relaybox"/g),
+    ];
+    expect(read).toHaveLength(7);
+    for (const [, name] of read) expect([...essentialMetrics]).toContain(name);
+  });
+});
+
+it('the reference lists every metric, the essential ones in bold', () => {
+  const page = readFileSync('docs/metrics.md', 'utf8');
+  const names = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, name]) => name);
+  const written = names(readFileSync('shared/core/telemetry.ts', 'utf8'), /\| '(\w+)'/g);
+  expect(written.filter((name) => !page.includes(`\`${name}\``))).toEqual([]);
+  expect(new Set(names(page, /\*\*`([A-Z]\w+)`\*\*/g))).toEqual(essentialMetrics);
+});

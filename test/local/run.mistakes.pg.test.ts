@@ -1,0 +1,54 @@
+import { writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { type App, Duration, aws_lambda as lambda, aws_sqs as sqs } from 'aws-cdk-lib';
+import { expect, test } from 'vitest';
+import { Destination, handlerCode } from '../../infra/index.ts';
+import { part, relayboxIn } from '../support/infra/checked-app.ts';
+import { local } from '../support/local.ts';
+import { scratchFolder } from '../support/scratch.ts';
+
+test('relaybox local shows an ignored field, an unknown destination and a missing grantProduce', {
+  timeout: 240_000,
+}, async () => {
+  const folder = scratchFolder();
+  writeFileSync(
+    `${folder}/api.ts`,
+    `import { withTransaction } from ${JSON.stringify(resolve('shared/lambda/postgres/index.ts'))};
+    export const handler = async (fields) => {
+      await withTransaction(({ outbox }) => outbox.add({ messageType: 'due', payload: 1, ...fields }));
+      process.emitWarning('The end');
+      return 'added';
+    };`,
+  );
+  const parts = part();
+  const producer = (id: string) =>
+    new lambda.Function(parts.stack, id, {
+      runtime: lambda.Runtime.NODEJS_24_X,
+      handler: 'index.handler',
+      code: handlerCode(`${folder}/api.ts`),
+      timeout: Duration.seconds(30),
+      vpc: parts.vpc,
+    });
+  const orders = Destination.queue(new sqs.Queue(parts.stack, 'Orders'), { keyed: false });
+  relayboxIn(parts, { inboxes: [], destinations: { orders } }).grantProduce(producer('Granted'));
+  producer('Forgotten');
+  const { directory } = (parts.stack.node.root as App).synth();
+
+  const run = local(['--app', directory, '--port', '0', '--json'], folder);
+  const { http } = JSON.parse((await run.says(/^\{"http".*\}$/m))[0]);
+  const warningsOf = async (name: string, fields: object) => {
+    const response = await fetch(`${http}/invoke/${name}`, { method: 'POST', body: JSON.stringify(fields) });
+    expect(await response.json()).toBe('added');
+    await run.says(new RegExp(`${name} .*The end`));
+    return run.output.text.match(new RegExp(`${name} .*RelayboxWarning.*`, 'g'));
+  };
+  expect(await warningsOf('Granted', { destination: 'billing', runAt: 1 })).toEqual([
+    expect.stringContaining('billing'),
+    expect.stringContaining('runAt'),
+  ]);
+  expect(await warningsOf('Forgotten', { destination: 'orders' })).toEqual([
+    expect.stringContaining('grantProduce'),
+  ]);
+  run.child.kill('SIGINT');
+  await run.ended;
+});

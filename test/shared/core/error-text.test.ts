@@ -1,0 +1,101 @@
+import { expect, test } from 'vitest';
+import { errorText } from '../../../shared/core/error-text.ts';
+
+test.each([
+  'postgres://ada:hunter2@host/db',
+  'postgres://ada:hun@ter2@host/db',
+  'postgres://ada:hun/ter2@host/db',
+  'https://hunter2@host/path',
+  'PGPASSWORD=hunter2 psql',
+  'password=hunter2',
+  'pwd = hunter2;Server=x',
+  "password='hunter2 with spaces' x",
+  'passphrase: "hunter2',
+  '{"password":"a\\"hunter2"}',
+  '{\\"password\\":\\"hunter2\\"}',
+  'token=hunter2',
+  'AccountName=a;AccountKey=hunter2==;',
+  'Cookie: a=1; session=hunter2',
+  'eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.hunter2',
+  '-----BEGIN RSA PRIVATE KEY-----\nhunter2\n-----END RSA PRIVATE KEY-----',
+  'X-Api-Key: hunter2',
+  'aws_secret_access_key = hunter2/K7MDENG',
+  'SecretAccessKey: hunter2',
+  'AWS_SESSION_TOKEN=hunter2',
+  'authorization: Bearer hunter2hunter2',
+  'sent with Basic hunter2hunter2==',
+  'https://bucket/?X-Amz-Security-Token=hunter2&x=1',
+])('a secret is not in the text of an error: %s', (message) => {
+  expect(errorText(new Error(`before ${message}`))).toMatch(/^Error: before .*\*\*\*/);
+  expect(errorText(new Error(message))).not.toContain('hunter2');
+  expect(errorText(new Error(message))).not.toContain('ter2');
+});
+
+test.each([
+  'Use a URL like postgres://user:password@host:5432/database',
+  'connect ECONNREFUSED 127.0.0.1:5432',
+  'password authentication failed for user "ada"',
+  'queue https://sqs.eu-central-1.amazonaws.com/123/orders refused it; ask ada@example.org',
+  'duplicate key value violates unique constraint "orders_pkey"',
+])('text that is not a secret stays: %s', (message) => {
+  expect(errorText(new Error(message))).toBe(`Error: ${message}`);
+});
+
+test('an AggregateError shows its first inner errors and their causes', () => {
+  const errors = [new Error('a', { cause: 'b' }), 'c', 'd', 'e'];
+  expect(errorText(new AggregateError(errors, 'All failed'))).toBe(
+    'AggregateError: All failed [Error: a ← b; c; d; 1 more]',
+  );
+});
+
+test('an error that contains itself has a bounded text', () => {
+  const error = new AggregateError([], 'x'.repeat(900_000));
+  error.errors.push(error, error);
+  error.cause = error;
+  expect(errorText(error)).toHaveLength(4000);
+});
+
+test('a JSON error does not quote the text', async () => {
+  const error = await new Response('{"card": x4111}').json().catch((thrown: unknown) => thrown);
+  expect(String(error)).toContain('4111');
+  expect(errorText(error)).toBe('SyntaxError: The text is not valid JSON');
+});
+
+test('the work it takes grows with the length of the text, not with its square', () => {
+  // Quadratic work would take minutes here, and linear work takes milliseconds.
+  const size = 200_000;
+  for (const piece of [
+    'a',
+    'a1+.-',
+    '://',
+    '://a:',
+    'password',
+    'password="',
+    "pwd='\\",
+    'secret :',
+    'bearer ',
+    'AKIA',
+    'eyJ-',
+  ]) {
+    const text = piece.repeat(size / piece.length);
+    const began = process.cpuUsage();
+    errorText(new Error(text));
+    expect(process.cpuUsage(began).user / 1000, piece).toBeLessThan(2_000);
+  }
+});
+
+test.each([
+  [
+    'Invalid `db.user.create()` invocation:\n\n{\n  data: {\n    email: "ada"\n  }\n}\n\nArgument `id` is missing.',
+    '`id` is missing',
+  ],
+  [
+    'Invalid `db.user.create()` invocation in\n/a.js:2:1\n\n  1 const { db } = x\n→ 2 db.user.create({\n      email: "ada"\n    })\n\nUnknown argument',
+    'Unknown argument',
+  ],
+  ["Cannot insert duplicate key in object 'dbo.Users'. The duplicate key value is (ada).", 'dbo.Users'],
+  ["Conversion failed when converting the nvarchar value 'ada' to data type int.", 'to data type int'],
+])('cuts the values from %j and keeps the explanation', (message, kept) => {
+  expect(errorText(new Error(message))).not.toContain('ada');
+  expect(errorText(new Error(message))).toContain(kept);
+});

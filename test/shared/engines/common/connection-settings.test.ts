@@ -1,0 +1,74 @@
+import { describe, expect, test } from 'vitest';
+import { ConfigurationError } from '../../../../shared/core/errors.ts';
+import { isLoopback } from '../../../../shared/engines/common/connection-settings.ts';
+import { resolveSettings } from '../../../../shared/engines/postgres/driver/connection-settings.ts';
+
+test('a URL says it all, escapes included', () => {
+  expect(resolveSettings({ url: 'postgres://us%40er:p%3Aw%25@db.example:6432/my%20db' })).toEqual({
+    host: 'db.example',
+    port: 6432,
+    database: 'my db',
+    user: 'us@er',
+    credentials: { password: 'p:w%' },
+    tls: true,
+  });
+});
+
+describe('TLS is verified', () => {
+  test.each([
+    ['postgres://u:p@db.example/d', true],
+    ['postgresql://u:p@10.0.0.7/d', true],
+    ['postgres://u:p@localhost.example/d', true],
+    ['postgres://u:p@127.0.0.1.example/d', true],
+    ['postgres://u:p@localhost/d', false],
+    ['postgres://u:p@127.0.0.1:5432/d', false],
+    ['postgres://u:p@[::1]/d', false],
+    ['postgres://u:p@localhost/d?sslmode=verify-full', true],
+    ['postgres://u:p@db.example/d?sslmode=require', true],
+    ['postgres://u:p@db.example/d?sslmode=disable', false],
+  ])('%s: %s', (url, tls) => {
+    expect(resolveSettings({ url }).tls).toBe(tls);
+  });
+
+  test('also by default on a host, unless said otherwise', () => {
+    const host = { host: 'db.example', database: 'd', user: 'u', credentials: { password: 'p' } };
+    expect(resolveSettings(host).tls).toBe(true);
+    expect(resolveSettings({ ...host, tls: false }).tls).toBe(false);
+    expect(isLoopback('::1')).toBe(true);
+  });
+});
+
+describe('the error for an invalid URL never quotes it', () => {
+  test.each([
+    ['not a url secret', /could not be parsed/],
+    ['postgres://u:secret@ho st/d', /could not be parsed/],
+    ['mysql://u:secret@host/d', /begins with "mysql:"/],
+    ['postgres://u:secret@/d', /could not be parsed|does not specify a host/],
+    ['postgres://u:secret@host', /does not specify a database/],
+    ['postgres://host/d', /does not specify a user/],
+    ['postgres://u:secret%zz@host/d', /password contains an unescaped %/],
+    ['postgres://u:secret@host/d?sslmode=no-verify', /sslmode=no-verify/],
+    ['postgres://u:secret@host/d?options=-c%20x=1', /parameter "options"/],
+  ])('%s', (url, reason) => {
+    let error: unknown;
+    try {
+      resolveSettings({ url });
+    } catch (thrown) {
+      error = thrown;
+    }
+    expect(error).toBeInstanceOf(ConfigurationError);
+    expect((error as Error).message).toMatch(reason);
+    expect((error as Error).message).not.toContain('secret');
+  });
+
+  test('IAM without a user, or without TLS, contradicts itself', () => {
+    const host = { host: 'db.example', database: 'd', credentials: { iam: true } } as const;
+    expect(() => resolveSettings(host)).toThrow(/requires a user/);
+    expect(() => resolveSettings({ ...host, user: 'u', tls: false })).toThrow(/requires TLS/);
+  });
+});
+
+test('a URL written for Prisma or Neon is accepted, and can name a pooler', () => {
+  const url = 'postgres://u:p@db.example/d?sslmode=require&channel_binding=require&schema=app&pgbouncer=true';
+  expect(resolveSettings({ url })).toMatchObject({ tls: true, proxy: true });
+});

@@ -1,0 +1,214 @@
+import type { Box } from '../../../../../shared/operations/responses.ts';
+import {
+  command,
+  handler,
+  inPages,
+  type Job,
+  laneIn,
+  list,
+  maintenanceCycle,
+  purge,
+  relay,
+  trace,
+} from './jobs.ts';
+
+/** Tables that are filled at one size and at ten times that size, and the jobs that then run on them, in order. */
+export interface Scene {
+  readonly name: string;
+  readonly size: number;
+  /** SQL that adds the rows. */
+  fill(size: number): string;
+  /** A report holds a snapshot while the jobs run. */
+  readonly snapshot?: true;
+  /** A flat job costs the same at both sizes. A linear one may cost ten times as much. */
+  readonly jobs: Readonly<Record<string, readonly ['flat' | 'linear', Job]>>;
+}
+
+/** Each column is SQL over the row number `n`. */
+export function rows(box: Box, count: number, { lane = '0', ...given }: Record<string, string> = {}): string {
+  const columns = {
+    // Ascending, like the ids of `add`.
+    id: `(lpad(to_hex((extract(epoch FROM clock_timestamp()) * 1e6)::bigint), 16, '0') || lpad(to_hex(n), 16, '0'))::uuid`,
+    payload: "'{}'",
+    created_at_utc: "now() - interval '1 day' + n * interval '1 ms'",
+    message_type: `'lane-' || ${lane}`,
+    ...(box === 'outbox'
+      ? { destination: `'lane-' || ${lane}` }
+      : { source: "'shop'", external_message_id: 'gen_random_uuid()' }),
+    ...given,
+  };
+  return `INSERT INTO ${box}_messages (${Object.keys(columns)}) SELECT ${Object.values(columns)} FROM generate_series(1, ${count}) AS n;`;
+}
+
+const longAgo = "now() - interval '100 days' + n * interval '1 ms'";
+const failed = { state: '3', processed_at_utc: longAgo, last_error: "'refused'" };
+const ended = { state: '2', processed_at_utc: longAgo };
+const delayed = { next_attempt_at_utc: "now() + interval '1 day'" };
+const discard = { command: 'discard', by: 'ann', reason: 'obsolete' };
+const status = command({ command: 'status' });
+const none = () => 0;
+const TRACED = '00000000-0000-4000-8000-0000000000aa';
+const halfway = (size: number) => ({
+  ...ended,
+  processed_at_utc: `now() - interval '100 days' + ${size / 2} * interval '1 ms'`,
+  correlation_id: "'order-1'",
+});
+
+function inBox(box: Box): Scene[] {
+  const lane = laneIn(box);
+  const idle = box === 'outbox' ? relay(none) : handler(0);
+  const everyLane = box === 'outbox' ? lane : { unhandled: true };
+  const requeue = { command: 'requeue', allowDuplicates: true, ...lane };
+  const lanes = (size: number) => size;
+  return [
+    {
+      name: `${box}, due`,
+      size: 1_000,
+      fill: (size) => rows(box, size) + rows(box, 5, { lane: '1' }),
+      jobs: {
+        'list due': ['flat', list({ ...lane, state: 'due' })],
+        'list pending in all lanes, oldest first': ['flat', list({ box, state: 'pending', order: 'oldest' })],
+        'list a small lane': [
+          'flat',
+          list({ box, state: 'pending', [Object.keys(lane).join()]: 'lane-1' }, 5),
+        ],
+        'list waiting': ['flat', list({ box, state: 'waiting' }, 0)],
+        show: [
+          'flat',
+          async (workers, size) => {
+            const [row] = await workers.operations.list({
+              box,
+              state: 'due',
+              sort: ['time', 'id'],
+              limit: 1,
+            });
+            await command({ command: 'show', id: row?.text('id') })(workers, size);
+          },
+        ],
+        doctor: ['linear', command({ command: 'doctor' })],
+        'discard a page': ['flat', inPages({ ...discard, ...everyLane, state: 'pending' }, 1)],
+      },
+    },
+    {
+      name: `${box}, delayed`,
+      size: 1_000,
+      fill: (size) => rows(box, size, delayed),
+      jobs: {
+        'list waiting': ['flat', list({ ...lane, state: 'waiting' })],
+        'list due': ['flat', list({ box, state: 'due' }, 0)],
+        'an idle worker': ['flat', idle],
+      },
+    },
+    {
+      name: `${box}, Failed`,
+      size: 500,
+      fill: (size) =>
+        rows(box, size, failed) + rows(box, size, { ...failed, partition_key: 'n', blocks_key: 'true' }),
+      jobs: {
+        failed: ['flat', command({ command: 'failed', ...lane })],
+        'failed --group': ['linear', command({ command: 'groups', ...lane })],
+        'the first look of a worker': ['flat', idle],
+        'retention of Failed messages': ['linear', maintenanceCycle({ failedDays: 1 })],
+        'requeue all': ['linear', inPages(requeue)],
+      },
+    },
+    {
+      name: `${box}, ended, with a snapshot held`,
+      size: 3_000,
+      snapshot: true,
+      fill: (size) => rows(box, size, ended),
+      jobs: {
+        'list processed': ['flat', list({ box, state: 'processed' })],
+        purge: ['linear', purge(box)],
+      },
+    },
+    {
+      name: `${box}, many lanes`,
+      size: 5,
+      fill: (size) => rows(box, 10 * size, { lane: `n % ${size}` }),
+      jobs: {
+        status: ['linear', status],
+        'a worker': ['linear', box === 'outbox' ? relay((size) => 10 * size, { lanes }) : handler(10, lanes)],
+      },
+    },
+  ];
+}
+
+export const scenes: readonly Scene[] = [
+  ...inBox('outbox'),
+  ...inBox('inbox'),
+  {
+    name: 'every kind of message, beyond the bound of a trace',
+    size: 1_000,
+    fill: (size) =>
+      [ended, failed, {}]
+        .flatMap((state) => [rows('outbox', size, state), rows('inbox', size, state)])
+        .join('') +
+      rows('outbox', 1, { ...halfway(size), id: `'${TRACED}'` }) +
+      rows('inbox', 1, { ...halfway(size), external_message_id: `'${TRACED}'` }) +
+      rows('outbox', 1, halfway(size)),
+    jobs: {
+      'trace an old message': ['flat', trace(TRACED, 3)],
+      'trace an unknown correlation id': ['flat', trace('unknown', 0)],
+      'trace an unknown short id': ['flat', trace('f'.repeat(12), 0)],
+    },
+  },
+  {
+    name: 'a backlog beyond the limit of counts',
+    size: 10_500,
+    fill: (size) => rows('outbox', size, { partition_key: "'k'" }),
+    jobs: {
+      status: ['flat', status],
+      health: ['flat', command({ command: 'health' })],
+      maintain: ['flat', maintenanceCycle()],
+    },
+  },
+  {
+    name: 'outbox, a mid-sized table of Failed messages',
+    size: 5_000,
+    fill: (size) => rows('outbox', size, failed),
+    jobs: {
+      'requeue a page': [
+        'flat',
+        inPages({ command: 'requeue', allowDuplicates: true, ...laneIn('outbox') }, 1),
+      ],
+      'discard a page': ['flat', inPages({ ...discard, ...laneIn('outbox') }, 1)],
+    },
+  },
+  {
+    name: 'outbox, due beside delayed',
+    size: 1_000,
+    fill: (size) => rows('outbox', size, delayed) + rows('outbox', 1_000),
+    jobs: { publish: ['flat', relay(() => 1_000)] },
+  },
+  {
+    name: 'outbox, one blocked key',
+    size: 1_000,
+    fill: (size) =>
+      rows('outbox', 1, { ...failed, partition_key: "'k'", blocks_key: 'true' }) +
+      rows('outbox', size, { partition_key: "'k'" }),
+    jobs: {
+      park: ['linear', relay(none)],
+      status: ['linear', status],
+      release: ['linear', relay((size) => size, { onFailedKey: 'skip' })],
+    },
+  },
+  {
+    name: 'outbox, many blocked keys',
+    size: 1_000,
+    fill: (size) => rows('outbox', size, { ...failed, partition_key: 'n', blocks_key: 'true' }),
+    jobs: { 'change onFailedKey': ['linear', relay(none, { onFailedKey: 'skip' })] },
+  },
+  {
+    name: 'inbox, one long key',
+    size: 1_000,
+    fill: (size) => `${rows('inbox', size, { partition_key: "'k'" })}
+      INSERT INTO inbox_keys (consumer, source, partition_key, head_sequence, head_type)
+      SELECT '', 'shop', 'k', min(sequence), 'lane-0' FROM inbox_messages`,
+    jobs: {
+      status: ['linear', status],
+      'list parked': ['flat', list({ box: 'inbox', state: 'parked' })],
+      'handle the first 50': ['flat', handler(50)],
+    },
+  },
+];

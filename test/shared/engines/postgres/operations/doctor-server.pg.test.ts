@@ -1,0 +1,98 @@
+import { afterAll, beforeEach, expect, it } from 'vitest';
+import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
+import {
+  postgresOperations,
+  recordCycle,
+} from '../../../../../shared/engines/postgres/operations/operations.ts';
+import { postgresOutboxStore } from '../../../../../shared/engines/postgres/outbox/store.ts';
+import { doctor } from '../../../../../shared/operations/doctor.ts';
+import type { Finding } from '../../../../../shared/operations/responses.ts';
+import { createMigratedDatabase } from '../../../../support/migrated.ts';
+
+const { pool, tables, url, drop } = await createMigratedDatabase();
+const database = connect({ url });
+const leases = postgresOutboxStore(database, tables);
+const { operations } = postgresOperations({ source: database, leases });
+afterAll(async () => {
+  await database.end();
+  await drop();
+});
+beforeEach(() => recordCycle(database, tables, 'outbox-relay'));
+
+async function finding(check: string): Promise<Finding | undefined> {
+  const { findings } = await doctor(operations);
+  return findings.find((each) => each.check === check && each.severity !== 'ok');
+}
+
+it('finds nothing wrong with a healthy installation', async () => {
+  const { worst, findings } = await doctor(operations);
+  expect(findings.filter(({ severity }) => severity !== 'ok')).toEqual([]);
+  expect(worst).toBe('ok');
+  expect(findings.map(({ check }) => check).sort()).toEqual([
+    'alike-failures',
+    'collation',
+    'connection',
+    'foreign-worker',
+    'index',
+    'lane',
+    'old-transaction',
+    'orphaned',
+    'row-security',
+    'schema',
+    'search-path',
+    'sequence',
+    'stranded-key',
+    'table',
+    'unnumbered',
+    'vacuum',
+    'worker',
+  ]);
+});
+
+it('finds an index that is missing, and one that an interrupted build left invalid', async () => {
+  await pool.query('DROP INDEX ix_outbox_messages_failed');
+  expect(await finding('index')).toMatchObject({
+    severity: 'problem',
+    what: expect.stringContaining('ix_outbox_messages_failed" is missing'),
+  });
+  await pool.query(
+    'CREATE INDEX ix_outbox_messages_failed ON outbox_messages (destination, id) WHERE state = 3',
+  );
+  await pool.query(
+    "UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'ix_outbox_messages_failed'::regclass",
+  );
+  expect(await finding('index')).toMatchObject({
+    severity: 'warning',
+    what: expect.stringContaining('invalid'),
+  });
+  await pool.query(
+    "UPDATE pg_index SET indisvalid = true WHERE indexrelid = 'ix_outbox_messages_failed'::regclass",
+  );
+});
+
+it('finds autovacuum turned off for a table', async () => {
+  await pool.query('ALTER TABLE outbox_messages SET (autovacuum_enabled = false)');
+  expect(await finding('vacuum')).toMatchObject({ severity: 'problem' });
+  await pool.query('ALTER TABLE outbox_messages RESET (autovacuum_enabled)');
+});
+
+it('finds a collation library that has changed under the indexes', async ({ skip }) => {
+  // The test server's own collation may be C, which has no version.
+  const name = `collated_${process.pid}`;
+  await pool
+    .query(
+      `CREATE DATABASE ${name} TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'en' COLLATION_VERSION '0.1'`,
+    )
+    .catch(() => skip('This server has no ICU, or records no collation version'));
+  const other = connect({ url: Object.assign(new URL(url), { pathname: `/${name}` }).href });
+  const { checks } = postgresOperations({ source: other, leases }).operations;
+  const look = () => checks.find(({ check }) => check === 'collation')?.look();
+  try {
+    expect(await look()).toMatchObject([{ severity: 'problem', todo: expect.stringContaining('REINDEX') }]);
+    await other.query(`ALTER DATABASE ${name} REFRESH COLLATION VERSION`);
+    expect(await look()).toEqual([]);
+  } finally {
+    await other.end();
+    await pool.query(`DROP DATABASE ${name} WITH (FORCE)`);
+  }
+});

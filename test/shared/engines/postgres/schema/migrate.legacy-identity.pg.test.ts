@@ -1,0 +1,33 @@
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { handler } from '../../../../../functions/migrate/index.ts';
+import { checkSchema, migrate, postgresNames } from '../../../../../shared/engines/postgres/index.ts';
+import { closeConnections } from '../../../../../shared/lambda/runtime/connections.ts';
+import { cli } from '../../../../support/cli.ts';
+import { createDatabase, type TestDatabase } from '../../../../support/database.ts';
+import { legacySchema } from '../../../../support/legacy-schema.ts';
+
+const names = postgresNames();
+
+test.each<[string, (db: TestDatabase) => Promise<unknown>]>([
+  ['option', ({ pool }) => migrate(pool, names, { replaceSeedIdentity: true })],
+  [
+    'flag',
+    async ({ url }) => (await cli(['migrate', '--replace-seed-identity', '--json', '--url', url])).json(),
+  ],
+  [
+    'request',
+    ({ url }) => {
+      vi.stubEnv('RELAYBOX_DATABASE_URL', url);
+      return handler({ replaceSeedIdentity: true }).finally(closeConnections);
+    },
+  ],
+])('the deprecated %s replaces the .NET package’s unique index', async (_, replace) => {
+  const db = await createDatabase();
+  onTestFinished(() => db.drop());
+  await db.pool.query(legacySchema);
+  expect(await migrate(db.pool, names)).toMatchObject({ seedIdentity: true, legacyIdentity: true });
+  expect(await checkSchema(db.pool, names)).toMatchObject({ seedIdentity: true });
+
+  expect(await replace(db)).toMatchObject({ seedIdentity: false, legacyIdentity: false });
+  expect(await checkSchema(db.pool, names)).toMatchObject({ seedIdentity: false });
+});

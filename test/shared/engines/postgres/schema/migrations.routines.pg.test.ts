@@ -1,0 +1,229 @@
+import { readFileSync } from 'node:fs';
+import { RDSDataClient } from '@aws-sdk/client-rds-data';
+import { drizzle } from 'drizzle-orm/aws-data-api/pg';
+import { DummyDriver, Kysely, PostgresAdapter, PostgresIntrospector, PostgresQueryCompiler } from 'kysely';
+import pg from 'pg';
+import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import {
+  fromDrizzle,
+  fromKnex,
+  fromKysely,
+  fromTypeOrm,
+  migrate,
+  type PostgresTables,
+  postgresInbox,
+  postgresNames,
+  postgresOutbox,
+} from '../../../../../shared/engines/postgres/index.ts';
+import { grantsSql } from '../../../../../shared/engines/postgres/schema/grants.ts';
+import { migrationSteps } from '../../../../../shared/engines/postgres/schema/migration-steps.ts';
+import { newId } from '../../../../../shared/index.ts';
+import { createDatabase, urlAs } from '../../../../support/database.ts';
+import { legacySchema } from '../../../../support/legacy-schema.ts';
+import { createMigratedDatabase } from '../../../../support/migrated.ts';
+import { until } from '../../../../support/until.ts';
+
+const db = await createMigratedDatabase();
+const [names, role] = [postgresNames(), `routines_${process.pid}`];
+const routines = migrationSteps(names).find(({ name }) => name === 'routines')?.text ?? '';
+await db.pool.query(`CREATE ROLE ${role} LOGIN PASSWORD 'x'`);
+beforeEach(() =>
+  db.pool.query(`DROP OWNED BY ${role}; TRUNCATE outbox_messages, inbox_messages, inbox_keys`),
+);
+afterAll(() => db.pool.query(`DROP OWNED BY ${role}; DROP ROLE ${role}`).then(() => db.drop()));
+
+const webhook = { source: 'stripe', id: 'evt_1', messageType: 'paid', payload: 1, partitionKey: 'k' };
+const grant = () => db.pool.query(grantsSql(names, 'producer', role).join('\n'));
+
+async function login(): Promise<pg.Client> {
+  const client = await new pg.Client(urlAs(db.url, role, 'x')).connect();
+  onTestFinished(() => client.end());
+  return client;
+}
+
+test("a producer's grants let it cancel and add to the inbox, also after the step runs again", async () => {
+  await grant();
+  await db.pool.query(routines);
+  const [client, outbox] = [await login(), postgresOutbox()];
+  await client.query('BEGIN');
+  const { id } = await outbox.add(client, {
+    destination: 'a',
+    messageType: 'b',
+    payload: 1,
+    delaySeconds: 60,
+  });
+  expect(await outbox.cancel(client, id)).toBe('cancelled');
+  expect(await postgresInbox().add(client, webhook)).toEqual({ id: 'evt_1', added: true });
+  await client.query('COMMIT');
+  for (const text of ['SELECT payload FROM inbox_messages', 'DELETE FROM outbox_messages'])
+    await expect(client.query(text)).rejects.toMatchObject({ code: '42501' });
+});
+
+test('a login without the grants can call no routine, and learns what it lacks', async () => {
+  const client = await login();
+  await expect(client.query("SELECT relaybox_add('a', 'b', '1')")).rejects.toMatchObject({ code: '42501' });
+  for (const call of [
+    () => postgresInbox().add(client, webhook),
+    () => postgresOutbox().cancel(client, newId()),
+  ]) {
+    await client.query('BEGIN');
+    await expect(call()).rejects.toMatchObject({ name: 'SchemaError', cause: { code: '42501' } });
+    await client.query('ROLLBACK');
+  }
+});
+
+test('every routine pins its search path', async () => {
+  const { rows } = await db.pool.query('SELECT proconfig FROM pg_proc WHERE prosecdef AND proname ^@ $1', [
+    'relaybox',
+  ]);
+  expect(rows).toEqual(Array(3).fill({ proconfig: ['search_path=pg_catalog, pg_temp'] }));
+});
+
+test("the migration refuses another role's function of the same name", async () => {
+  const own = `CREATE FUNCTION relaybox_add() RETURNS int RETURN 1; ALTER FUNCTION relaybox_add() OWNER TO ${role}`;
+  await expect(db.pool.query(`${own}; ${routines}`)).rejects.toThrow('relaybox_add()');
+});
+
+test.each([
+  [false, ''],
+  [true, `GRANT INSERT ON outbox_messages TO ${role};`],
+])('default privileges reach a routine only for a login that may insert (%s)', async (may, grant) => {
+  await db.pool.query(`ALTER DEFAULT PRIVILEGES GRANT EXECUTE ON FUNCTIONS TO ${role}; ${grant}
+    DROP FUNCTION relaybox_add; ${routines}`);
+  const { rows } = await db.pool.query(
+    "SELECT has_function_privilege($1, 'relaybox_add'::regproc, 'EXECUTE') AS may",
+    [role],
+  );
+  expect(rows).toEqual([{ may }]);
+});
+
+test('inbox.add and cancel refuse to run outside a transaction', async () => {
+  await grant();
+  for (const tx of [await login(), db.pool as never]) {
+    await expect(postgresInbox().add(tx, webhook)).rejects.toMatchObject({ name: 'ConfigurationError' });
+    await expect(postgresOutbox().cancel(tx, newId())).rejects.toMatchObject({ name: 'ConfigurationError' });
+  }
+  expect((await db.pool.query('SELECT FROM inbox_messages')).rowCount).toBe(0);
+});
+
+test.each([
+  ['', 'mail'],
+  ['mail', ''],
+])(
+  "the .NET package's unique index cannot swallow a second consumer's copy (%j, %j)",
+  async (...consumers) => {
+    const client = await db.pool.connect();
+    onTestFinished(() => client.release(true));
+    await client.query('BEGIN; CREATE UNIQUE INDEX ON inbox_messages (source, external_message_id)');
+    const [first, second] = consumers.map((consumer) => ({ ...webhook, consumer }));
+    await postgresInbox().add(client, first);
+    await expect(postgresInbox().add(client, second)).rejects.toMatchObject({ code: '23505' });
+  },
+);
+
+test.each<[string, string, PostgresTables]>([
+  ["the .NET package's tables", legacySchema, {}],
+  ['the tables that the environment names', '', { schema: 'My App', outboxTable: "o'ut", inboxTable: 'In' }],
+])('every routine works on %s', async (_, before, tables) => {
+  const [own, names] = [await createDatabase(), postgresNames(tables)];
+  const client = await new pg.Client(own.url).connect();
+  onTestFinished(async () => {
+    vi.unstubAllEnvs();
+    await client.end();
+    await own.drop();
+  });
+  vi.stubEnv('RELAYBOX_SCHEMA', tables.schema);
+  vi.stubEnv('RELAYBOX_OUTBOX_TABLE', tables.outboxTable);
+  vi.stubEnv('RELAYBOX_INBOX_TABLE', tables.inboxTable);
+  await client.query(before);
+  await migrate(own.pool, names);
+  await client.query('BEGIN');
+  const { rows } = await client.query(
+    `SELECT ${names.schema}.relaybox_add('a', 'b', '1', delay_seconds => 60) AS id`,
+  );
+  await postgresOutbox().add(client, { destination: 'a', messageType: 'kept', payload: 1 });
+  expect(await postgresOutbox().cancel(client, rows[0].id)).toBe('cancelled');
+  expect(await postgresInbox().add(client, [webhook, webhook])).toMatchObject([
+    { added: true },
+    { added: false },
+  ]);
+  const stored = await client.query(
+    `SELECT message_type FROM ${names.outbox} UNION ALL SELECT message_type FROM ${names.inbox}`,
+  );
+  expect(stored.rows).toEqual([{ message_type: 'kept' }, { message_type: 'paid' }]);
+});
+
+test('a cancel that waited for a reading relay until the message fell due is too late', async () => {
+  const [reader, client] = [await db.pool.connect(), await db.pool.connect()];
+  onTestFinished(() => {
+    for (const each of [reader, client]) each.release(true);
+  });
+  const [{ id }] = (await db.pool.query("SELECT relaybox_add('a', 'b', '1', delay_seconds => 3600) AS id"))
+    .rows;
+  await reader.query('BEGIN; SELECT FROM outbox_messages FOR KEY SHARE');
+  await client.query('BEGIN');
+  const result = postgresOutbox().cancel(client, id);
+  const waiting =
+    "SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+  await until(
+    () => db.pool.query(waiting),
+    ({ rowCount }) => rowCount === 1,
+    30_000,
+  );
+  await reader.query('UPDATE outbox_messages SET next_attempt_at_utc = clock_timestamp(); COMMIT');
+  expect(await result).toBe('too-late');
+});
+
+test("the guide's trigger adds a message for a login that may only execute relaybox_add", async () => {
+  const [, trigger = ''] =
+    /```sql\n(CREATE FUNCTION.*?)```/s.exec(readFileSync('docs/producing.md', 'utf8')) ?? [];
+  await db.pool.query(`CREATE TABLE orders (id text); ${trigger}
+    GRANT INSERT ON orders TO ${role}; GRANT EXECUTE ON FUNCTION relaybox_add TO ${role}`);
+  await (await login()).query('INSERT INTO orders VALUES ($1)', ['1']);
+  const { rows } = await db.pool.query('SELECT id, payload::json, partition_key FROM outbox_messages');
+  const version7 = expect.stringMatching(new RegExp(`^${newId().slice(0, 5)}.{9}7...-[89ab]`));
+  expect(rows).toEqual([{ id: version7, payload: { orderId: '1' }, partition_key: '1' }]);
+});
+
+test('relaybox_add escapes the two characters that SQS refuses', async () => {
+  await db.pool.query("SELECT relaybox_add('a', 'b', $1)", ['"\ufffe\uffff"']);
+  const { rows } = await db.pool.query('SELECT payload FROM outbox_messages');
+  expect(rows).toEqual([{ payload: String.raw`"\ufffe\uffff"` }]);
+});
+
+const refusal = { name: 'ConfigurationError', message: expect.stringContaining('relaybox_add') };
+
+test('fromDrizzle refuses a transaction of the RDS Data API', async () => {
+  const client = Object.assign(new RDSDataClient({ region: 'eu-west-1', endpoint: 'http://127.0.0.1:1' }), {
+    send: async () => ({ transactionId: '1' }),
+  });
+  const orm = drizzle(client, { database: 'app', resourceArn: 'a', secretArn: 'b' });
+  await expect(orm.transaction(async (tx) => fromDrizzle(tx))).rejects.toMatchObject(refusal);
+});
+
+test('fromKysely refuses a dialect that binds by name, as that of the RDS Data API does', async () => {
+  class ByName extends PostgresQueryCompiler {
+    protected override getCurrentParameterPlaceholder = () => `:${this.numParameters - 1}`;
+  }
+  const orm = new Kysely({
+    dialect: {
+      createAdapter: () => new PostgresAdapter(),
+      createDriver: () => new DummyDriver(),
+      createIntrospector: (on) => new PostgresIntrospector(on),
+      createQueryCompiler: () => new ByName(),
+    },
+  });
+  await expect(orm.transaction().execute(async (trx) => fromKysely(trx))).rejects.toMatchObject(refusal);
+});
+
+test('fromTypeOrm and fromKnex refuse the drivers of the RDS Data API', () => {
+  const source = { options: { type: 'aurora-postgres' } };
+  const runner = { query: async () => [], isTransactionActive: true };
+  const trx = { isTransaction: true, raw: async () => [], client: { driverName: 'rds-data' } };
+  for (const adapt of [
+    () => fromTypeOrm(Object.assign({ dataSource: source }, runner)),
+    () => fromTypeOrm(Object.assign({ connection: source }, runner)),
+    () => fromKnex(trx),
+  ])
+    expect(adapt).toThrow(expect.objectContaining(refusal));
+});

@@ -1,0 +1,256 @@
+/** One call for each statement and each of its variants. Add yours here. */
+
+import { randomUUID } from 'node:crypto';
+import pg from 'pg';
+import { assert, vi } from 'vitest';
+import type { PostgresDatabase } from '../../../../../shared/engines/postgres/driver/connections.ts';
+import {
+  claimFollowers,
+  claimKeyed,
+  claimUnkeyed,
+} from '../../../../../shared/engines/postgres/inbox/claim.ts';
+import { applyKeyPolicy, takeProbe } from '../../../../../shared/engines/postgres/inbox/lanes.ts';
+import { markProcessed } from '../../../../../shared/engines/postgres/inbox/mark.ts';
+import { postgresInboxStore } from '../../../../../shared/engines/postgres/inbox/store.ts';
+import { postgresOutboxStore as publicStore } from '../../../../../shared/engines/postgres/index.ts';
+import { postgresNames } from '../../../../../shared/engines/postgres/names.ts';
+import { repairsOf } from '../../../../../shared/engines/postgres/operations/maintenance.ts';
+import {
+  postgresOperations,
+  recordCycle,
+} from '../../../../../shared/engines/postgres/operations/operations.ts';
+import { sessionOn } from '../../../../../shared/engines/postgres/operations/runner.ts';
+import { Floors } from '../../../../../shared/engines/postgres/outbox/floors.ts';
+import { outboxReads } from '../../../../../shared/engines/postgres/outbox/read.ts';
+import { postgresOutboxStore } from '../../../../../shared/engines/postgres/outbox/store.ts';
+import { insertRows, postgresProducer } from '../../../../../shared/engines/postgres/producer.ts';
+import type { ListQuery } from '../../../../../shared/operations/port.ts';
+import { claimedMessage } from '../../../../../shared/outbox/store/rows.ts';
+import { KEEP, outboxRow, outcome } from '../../../../../shared/store-suite/outbox/harness.ts';
+import { claimRequest, inboxRow, limits } from '../../../../support/inbox-rows.ts';
+import type { Note } from './record.ts';
+
+const names = postgresNames();
+const destination = 'orders';
+const lease = { destination, token: randomUUID(), buckets: [0] };
+const id = randomUUID();
+
+export async function producer(database: PostgresDatabase, note: Note): Promise<void> {
+  const transaction = await database.begin(limits);
+  const add = (
+    title: string,
+    ...rest: [Parameters<typeof insertRows>[2], Parameters<typeof insertRows>[3]?]
+  ) => note(`producer: ${title}`, () => insertRows(transaction.executor, names, ...rest));
+  const full = () =>
+    outboxRow({ headers: { a: 'b' }, correlationId: 'c', partitionKey: 'k', delaySeconds: 1 });
+  const ascending = () => [full(), full()].sort((a, b) => (a.id < b.id ? -1 : 1));
+  await add('one message', [outboxRow()], { generatedIds: true });
+  await add('one message with every field and its own id, through an ORM', [full()], { guard: true });
+  await add('several messages', ascending(), { generatedIds: true });
+  await add('several messages with their own ids, locking keys', ascending().reverse(), {
+    serializeKeys: true,
+  });
+  await add('one message with sendAt', [outboxRow({ sendAt: '2030-01-01T00:00:00Z' })]);
+  await note('producer: cancel', async () => postgresProducer(names).cancel?.(transaction.executor, id));
+  await note('producer: inbox.add', () => postgresInboxStore(database, names).add(transaction, [inboxRow()]));
+  await transaction.rollback();
+}
+
+export async function outbox(database: PostgresDatabase, note: Note): Promise<void> {
+  const store = postgresOutboxStore(database);
+  const step: Note = (title, call) => note(`outbox: ${title}`, call);
+  await step('add', () => store.add([outboxRow()]));
+  await step('survey, looking below the floors', () => store.survey());
+  await step('survey', () => store.survey());
+  await step('survey with failed keys', () => store.survey({ failedKeys: true }));
+  await step('lease', () => store.lease({ destination, limit: 1, leaseMs: 1 }));
+  await step('lease given buckets', () => store.lease({ destination, limit: 1, leaseMs: 1, buckets: [0] }));
+  await step('release', () => store.release(lease));
+  await step('buckets of messages', () => publicStore(database).bucketsOf([id]));
+  await step('record a cycle', () => store.recordCycle([destination], 1));
+
+  const read = { limit: 1, maxBytes: 1 };
+  const reads = outboxReads(database, names);
+  await step('read', () => store.read(lease, read));
+  await step('read given ids', () => store.read(lease, { ...read, only: [id] }));
+  await step('sample from a sequence', () => reads.sample(lease, { ...read, sample: 'oldest', from: '1' }));
+  await step('sample the newest', () => reads.sample(lease, { ...read, sample: 'newest' }));
+  await step('sample at random', () => reads.sample(lease, { ...read, sample: 'random' }));
+  await step('park', () => reads.park(lease, { messages: [], buckets: [] }));
+
+  const message = claimedMessage(destination, { id, bucket: 0, headers: null, blocked: null });
+  const followed = claimedMessage(destination, { id, bucket: 0, headers: null, blocked: false });
+  for (const afterSuccess of ['keep', 'delete', 'archive'] as const) {
+    await step(`settle published, ${afterSuccess}`, () =>
+      store.settle(lease, outcome({ published: [message] }), { ...KEEP, afterSuccess }),
+    );
+  }
+  await step('settle published, and unpark', () =>
+    store.settle(lease, outcome({ published: [followed] }), KEEP),
+  );
+  for (const onFailedKey of ['block', 'skip'] as const) {
+    const failed = [{ message: followed, reason: '', retryInSeconds: 1 }];
+    await step(`settle failed, ${onFailedKey}`, () =>
+      store.settle(lease, outcome({ failed }), { ...KEEP, onFailedKey }),
+    );
+    await step(`apply the key policy ${onFailedKey}`, () =>
+      store.applyKeyPolicy(lease, { ...KEEP, onFailedKey }),
+    );
+  }
+
+  const outage = { destination, reason: '', pauseSeconds: 0, tried: [] };
+  await step('mark unavailable', () => store.markUnavailable(outage));
+  await step('take the probe', async () => {
+    const probe = await store.takeProbe({ destination, leaseMs: 1 });
+    assert(probe);
+    await step('probe passed', () => store.probePassed(probe));
+    await step('probe failed', () => store.probeFailed(probe, outage));
+    await step('probe abandoned', () => store.probeAbandoned(probe));
+  });
+}
+
+/** Whether a snapshot is held depends on the other tests on this server, so the answer is given. */
+export async function floors(database: PostgresDatabase, note: Note): Promise<void> {
+  const floors = new Floors(database, names);
+  for (const held of [true, false]) {
+    using _ = vi.spyOn(pg.Result.prototype, 'parseRow').mockReturnValueOnce({ held });
+    await note(`outbox: ${held ? 'raise' : 'clear'} floors`, () => floors.note(lease, 1_000_000, false));
+  }
+}
+
+export async function inbox(database: PostgresDatabase, note: Note): Promise<void> {
+  const store = postgresInboxStore(database);
+  const step: Note = (title, call) => note(`inbox: ${title}`, call);
+  const [unkeyed, keyed] = [inboxRow(), inboxRow({ partitionKey: 'k' })];
+  await step('ingest', () => store.ingest([unkeyed, unkeyed]));
+  await step('ingest with keys', () => store.ingest([keyed, keyed]));
+
+  const request = claimRequest();
+  const query = { ...request, joining: false };
+  let claimed: Awaited<ReturnType<typeof store.claim>>['messages'] = [];
+  await step('claim', async () => {
+    claimed = [...(await store.claim(request)).messages, ...(await store.claim(request)).messages];
+  });
+  await step('claim from a bookmark', () => claimUnkeyed(database, names, { ...query, from: '1' }));
+  await step('claim keys for a probe', () =>
+    claimKeyed(database, names, { ...query, probing: true, from: '1' }),
+  );
+  await store.ingest([inboxRow({ partitionKey: 'batch' })]);
+  await step('claim keys for batches', () => claimKeyed(database, names, { ...query, perKey: 50 }));
+  await step('claim followers', () =>
+    claimFollowers(database, names, { ...query, depth: 49, heads: claimed }),
+  );
+  for (const batch of [claimed, claimed.map((message) => ({ ...message, partitionKey: null }))]) {
+    const own = await store.begin(limits);
+    await step('mark a batch', () => markProcessed(own.executor, names, batch, false));
+    await own.rollback();
+  }
+  await step('renew', () => store.renew(claimed, 30_000));
+
+  const transaction = await store.begin(limits);
+  for (const message of claimed)
+    await step('mark Processed', () => store.markProcessed(transaction, message));
+  for (const message of claimed)
+    await step('mark ended', () => store.markEnded(transaction, message, request));
+  const receipt = { consumer: '', source: 'shop', externalMessageId: '1' };
+  await step('store a receipt', () => store.receive(transaction, receipt));
+  await step('compare a receipt', () => store.differsFromReceipt(transaction, receipt));
+  await step('find a receipt', async () => store.findReceipt?.(transaction, receipt));
+  await transaction.rollback();
+  await step('find rows by identity', async () =>
+    store.findRows?.({ ...receipt, externalMessageIds: ['1'] }),
+  );
+
+  await store.markFailed(
+    claimed.map((message) => ({ message, reason: 'no' })),
+    request,
+  );
+  await step('release', () => store.release(claimed));
+  await step('apply the key policy', () =>
+    applyKeyPolicy(database, names, { ...request, onFailedKey: 'skip' }, 1),
+  );
+  await step('mark unavailable', () =>
+    store.markUnavailable(request, { failures: 1, reason: '', retryInSeconds: 1 }),
+  );
+  await step('take the probe', () => takeProbe(database, names, request, 1));
+  await step('mark available', () => store.markAvailable(request));
+  await step('throttle', () => store.throttle(request, { seconds: 0, reason: '' }));
+  await step('read the starts', () => store.readStarts(request));
+  await step('swap the starts', () => store.swapStarts(request, null, ''));
+  await step('seconds to the next due message', () => store.secondsToNextDue(request));
+}
+
+export async function operations(database: PostgresDatabase, note: Note): Promise<void> {
+  const { operations } = postgresOperations({ source: database, leases: postgresOutboxStore(database) });
+  const step: Note = (title, call) => note(`operations: ${title}`, call);
+  // The first call also checks the schema, whose statements are not listed.
+  await operations.vitals();
+  await step('vitals', () => operations.vitals());
+  await step('record a cycle', () => recordCycle(database, names, 'worker'));
+  await step('ages of workers', () => operations.workerAges(''));
+
+  const signed = { by: '', reason: '' };
+  const replacement = { id, copyId: id, payload: '', note: '' };
+  for (const lane of [
+    { box: 'outbox', destination },
+    { box: 'inbox', consumer: '', messageType: 't' },
+  ] as const) {
+    const { box } = lane;
+    const list = (query: Partial<ListQuery>) =>
+      operations.list({ box, state: 'failed', sort: [], limit: 1, ...query });
+    await step(`${box} lanes`, () => operations.lanes(box));
+    await step(`${box} figures`, () => operations.figures(box, [lane]));
+    await step(`${box} list`, () => list({ state: 'waiting', sort: ['time', 'id'] }));
+    await step(`${box} brief list, filtered`, () =>
+      list({
+        brief: true,
+        sort: ['id'],
+        after: [id],
+        messageType: 't',
+        since: 1,
+        error: 'e',
+        blocking: true,
+        unhandled: box === 'inbox',
+      }),
+    );
+    await step(`${box} show`, () => operations.show(box, { id, payload: false }));
+    await step(`${box} ids by their ending`, () =>
+      operations.idsEndingIn(box, { ending: id.slice(-12), rows: 9, most: 9 }),
+    );
+    for (const stretch of ['failed', 'pending', 'before', 'after'] as const) {
+      await step(`${box} search, ${stretch}`, () =>
+        operations.search({ box, stretch, externalIds: [id], correlationIds: [id], rows: 9, most: 9 }),
+      );
+    }
+    await step(`${box} pause`, () => operations.pause(lane, signed));
+    await step(`${box} resume`, () => operations.resume(lane));
+    if (lane.box === 'inbox') await step('inbox end a hold', () => operations.endHold(lane));
+    await step(`${box} locate`, () => operations[box].locate([id]));
+  }
+  await step('inbox show by identity', () =>
+    operations.show('inbox', { source: 's', externalMessageId: '1', payload: false }),
+  );
+  await step('access to the archive', () => operations.archive());
+  await step('archived messages', () => operations.archived([id], 9));
+  await step('outbox requeue', () => operations.outbox.requeue(lease, [id]));
+  await step('outbox discard', () => operations.outbox.discard(lease, [id], ''));
+  await step('outbox replace', () => operations.outbox.replace(lease, replacement));
+  await step('inbox requeue', () => operations.inbox.requeue([id]));
+  await step('inbox discard', () => operations.inbox.discard([id], ''));
+  await step('inbox replace', () => operations.inbox.replace(replacement));
+  for (const from of ['outbox', 'inbox', 'receipts'] as const) {
+    await step(`count expired ${from} rows`, () => operations.purges.count(from, 1));
+    await step(`remove expired ${from} rows`, () => operations.purges.remove(from, 1, 1));
+  }
+  for (const { check, look } of operations.checks) {
+    if (!['table', 'index', 'sequence'].includes(check)) await note(`doctor: ${check}`, look);
+  }
+}
+
+export async function maintenance(database: PostgresDatabase, note: Note): Promise<void> {
+  const repairs = repairsOf(sessionOn(database, names));
+  await note('maintenance: normalise', () => repairs.normalise());
+  await note('maintenance: release followers', () => repairs.releaseFollowers(lease, ['k']));
+  await note('maintenance: check keys', () => repairs.keys(['', '', '']));
+  await note('maintenance: find stranded keys', () => repairs.heads(['', '', '']));
+}

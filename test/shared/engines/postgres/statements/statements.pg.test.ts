@@ -1,0 +1,36 @@
+import { globSync, readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
+import { createMigratedDatabase } from '../../../../support/migrated.ts';
+import { floors, inbox, maintenance, operations, outbox, producer } from './calls.ts';
+import { record } from './record.ts';
+
+const ENGINE = 'shared/engines/postgres';
+
+const HEADER = `-- What the producer, the stores and the operations send to PostgreSQL, with the default table names.
+-- Each statement stands once, under the first call that sends it. To update this file: npm run statements
+`;
+
+const db = await createMigratedDatabase();
+const database = connect({ url: db.url }, { max: 1 });
+const sent = await record(async (note) => {
+  await database.query('SELECT');
+  for (const calls of [producer, outbox, floors, inbox, operations, maintenance]) await calls(database, note);
+}).finally(() => database.end().then(db.drop));
+
+test('statements.sql shows what is sent', async () => {
+  await expect(`${HEADER}\n${sent}`).toMatchFileSnapshot('./statements.sql');
+});
+
+test('no statement of the source is missing from it', () => {
+  const files = globSync([`${ENGINE}/{outbox,inbox,operations}/*.ts`, `${ENGINE}/{producer,checkpoints}.ts`]);
+  const missing = files.flatMap((file) => {
+    const code = readFileSync(file, 'utf8').replace(/^\s*(?:\/\/|\/?\*).*/gm, '');
+    // From a clause's keyword to the first thing that is filled in or escaped.
+    const pieces =
+      code.match(/(?<![Rr]un )\b(?:SELECT|INSERT INTO|UPDATE|DELETE FROM|SET|WHERE) [^$`'"\\\n]*/g) ?? [];
+    return pieces.filter((piece) => !sent.includes(piece.trim())).map((piece) => `${file}: ${piece}`);
+  });
+  expect(files.length).toBeGreaterThan(20);
+  expect(missing, 'Add a call that sends these to calls.ts').toEqual([]);
+});

@@ -1,0 +1,65 @@
+import { describe, expect, it } from 'vitest';
+import { migrationSql } from '../../../../../shared/engines/sqlserver/schema/migration-sql.ts';
+import { inboxStatements } from '../../../../support/sqlserver-inbox-statements.ts';
+import { names, outboxStatements } from '../../../../support/sqlserver-statements.ts';
+import { actorsOf, table } from './actors.ts';
+import { findings } from './rules.ts';
+
+// To add a statement, call its method in statements.ts or inbox-statements.ts, run this file with `--update`, and read
+// the change in locks.txt. `actors.ts` gives it a role by its name.
+
+const sent = [...(await outboxStatements()), ...(await inboxStatements())];
+const migrations = migrationSql(names);
+const actors = actorsOf(sent, { names, migrations });
+
+describe('the locks of the statements on SQL Server', () => {
+  it('are those in the table', async () => {
+    await expect(table(actors)).toMatchFileSnapshot('./locks.txt');
+  });
+
+  it('form no cycle, make no claim wait for a stranger, and hide no row that order depends on', () => {
+    expect(findings(actors)).toEqual([]);
+  });
+});
+
+describe('the locking model finds', () => {
+  it.each([
+    [
+      'keys locked in any order',
+      'claim',
+      /WHERE k\.\[KeyDigest\] = @key/g,
+      'WHERE k.[KeyDigest] = g.[key]',
+      'cycle: ingest waits at keys.pk, claim',
+    ],
+    ['a row locked before its key', 'mark keyed', /SELECT @locked = 1 [^;]*;/g, '', 'mark keyed at keys.pk'],
+    ['an idle relay that locks a lane', 'lease', /IF @missing > 0/g, '', 'wait: lease waits at leases.pk'],
+    ['a lease that locks below its sort', 'lease', /AS c WITH \(/g, '$&UPDLOCK, ', 'starved: lease'],
+    ['a read that drops a locked row silently', 'read', /LEFT LOOP/g, 'INNER LOOP', 'order: read'],
+    [
+      'blockers left to the optimizer',
+      'read',
+      /, \[State\], \[BlocksKey\], \[NextAttemptAtUtc\]\)/g,
+      ')',
+      'for an open producer',
+    ],
+    [
+      'a claim that waits at the primary key',
+      'claim',
+      /WITH \(READPAST, /g,
+      'WITH (',
+      'cycle: claim waits at inbox.pk',
+    ],
+    [
+      'indexes without the id',
+      'migrations',
+      /INCLUDE \(\[Id\], /g,
+      'INCLUDE (',
+      'order: read passes over a locked row at outbox.due',
+    ],
+  ])('%s', (_, target, pattern, replacement, finding) => {
+    const seed = (by: string, text: string) => (by === target ? text.replace(pattern, replacement) : text);
+    const seeded = sent.map((one) => ({ ...one, text: seed(one.by, one.text) }));
+    const found = findings(actorsOf(seeded, { names, migrations: seed('migrations', migrations) }));
+    expect(found).toContainEqual(expect.stringContaining(finding));
+  });
+});

@@ -1,0 +1,150 @@
+import fc from 'fast-check';
+import { describe, expect, test, vi } from 'vitest';
+import { z } from 'zod';
+import { readPayload } from '../../../../shared/inbox/attempt/payload.ts';
+import { parseJson, Rejected } from '../../../../shared/index.ts';
+import { type Mapping, mapRecord } from '../../../../shared/message/envelope/mapping.ts';
+import { watchWarnings } from '../../../support/warnings.ts';
+
+const digits = '9007199254740993';
+const body = `{"lines":[{"n":${digits}}],"text":"${digits}"}`;
+
+type Rules = Parameters<typeof readPayload<unknown>>[1];
+const read = (text: string, rules: Partial<Rules>) =>
+  readPayload(text, { schema: undefined, raw: false, warn: () => expect.unreachable(), ...rules });
+const withField = (n: z.ZodType) => ({ schema: z.object({ lines: z.array(z.object({ n })) }) });
+
+describe('with a schema', () => {
+  test.each([
+    [z.coerce.string(), digits],
+    [z.coerce.bigint(), BigInt(digits)],
+    [z.unknown(), digits],
+  ])('a field that can hold the digits gets them (%#)', async (field, n) => {
+    expect(await read(body, withField(field))).toEqual({ lines: [{ n }] });
+  });
+
+  test.each([
+    withField(z.number()),
+    withField(z.coerce.number()),
+    withField(z.coerce.number().transform(BigInt)),
+    { schema: withField(z.coerce.number()).schema.transform(({ lines }) => ({ moved: lines[0]?.n })) },
+  ])('a field that would round it fails with its path, and not its value (%#)', async (rules) => {
+    const error = await read(body, rules).catch((thrown: unknown) => thrown);
+    expect(error).toBeInstanceOf(Rejected);
+    expect(String(error)).toContain('payload.lines[0].n');
+    expect(String(error)).not.toContain('900719');
+  });
+
+  test('an ignored field costs nothing, even beside the number that it would round to', async () => {
+    const schema = z.object({ a: z.number() });
+    expect(await read(`{"a":9007199254740992,"b":${digits},"c":1e400}`, { schema })).toEqual({ a: 2 ** 53 });
+  });
+
+  test('a number that JavaScript wrote stays a number', async () => {
+    const values = [1e19, 1.2345e20, 6.02e23, 0.1 + 0.2, -(2 ** 53)];
+    expect(await read(JSON.stringify(values), { schema: z.array(z.number()) })).toEqual(values);
+  });
+
+  test('any integer reaches a bigint or a string exactly', () => {
+    const integer = fc.tuple(fc.bigInt(-(10n ** 20n), 10n ** 20n), fc.nat(6));
+    return fc.assert(
+      fc.asyncProperty(integer, async ([start, zeros]) => {
+        const n = start * 10n ** BigInt(zeros);
+        expect(await read(`${n}`, { schema: z.coerce.bigint() })).toBe(n);
+        expect(await read(`${n}`, { schema: z.coerce.string() })).toBe(`${n}`);
+      }),
+      { seed: 1, numRuns: 300, examples: [[[1700000000123n, 6]]] },
+    );
+  });
+});
+
+test('without a schema it is rounded, and a warning names its path', async () => {
+  const warn = vi.fn();
+  expect(await read(body, { warn })).toEqual(JSON.parse(body));
+  expect(warn.mock.calls).toEqual([[expect.any(String), { paths: ['payload.lines[0].n'] }]]);
+});
+
+test.each([
+  ['string', digits],
+  ['bigint', BigInt(digits)],
+  ['number', 2 ** 53],
+] as const)('largeIntegers: %s chooses its type, with or without a schema', async (largeIntegers, n) => {
+  expect(await read(body, { largeIntegers })).toMatchObject({ lines: [{ n }] });
+  expect(await read(body, { largeIntegers, ...withField(z.unknown()) })).toEqual({ lines: [{ n }] });
+});
+
+test('parseJson changes nothing else, at any depth', () => {
+  fc.assert(
+    fc.property(fc.json(), (json) => {
+      expect(parseJson(`[${json},-${digits}.0]`)).toEqual([JSON.parse(json), `-${digits}`]);
+    }),
+    { seed: 1, numRuns: 300 },
+  );
+  expect(parseJson(`{"a":${digits},"a":1,"b":1e400}`)).toEqual({ a: 1, b: '1e400' });
+  const deep = parseJson<unknown[]>(`[${digits},${'['.repeat(100_000)}${']'.repeat(100_000)}]`);
+  expect(deep[0]).toBe(digits);
+});
+
+describe('a record', () => {
+  const map = (text: string, mapping?: Mapping) => mapRecord({ messageId: 'm', body: text }, mapping);
+  const event = (members: string) => `{"specversion":"1.0","id":"1","source":"s","type":"t",${members}}`;
+  const mapped = (fields: object) => map('{}', () => ({ id: '1', messageType: 't', payload: 1, ...fields }));
+
+  test('keeps the text of numbers in its headers', () => {
+    const numbers = `"tenant":${digits},"rate":1.10,"list":[ 1.10 ]`;
+    const messages = [{ headers: { tenant: digits, rate: '1.10', list: '[1.10]' } }];
+    const metadata = `{"relaybox":"1","id":"1","type":"t","headers":{${numbers}}}`;
+    const attributes = { 'relaybox-id': '1', 'relaybox-type': 't', 'relaybox-headers': `{${numbers}}` };
+    const messageAttributes = Object.fromEntries(
+      Object.entries(attributes).map(([name, stringValue]) => [name, { stringValue }]),
+    );
+    expect(map(event(numbers))).toMatchObject({ messages });
+    expect(map(`{"metadata":${metadata},"data":1}`)).toMatchObject({ messages });
+    expect(mapRecord({ messageId: 'm', body: '1', messageAttributes }, undefined)).toMatchObject({
+      messages,
+    });
+  });
+
+  test('may have a header of any depth', () => {
+    const deep = '['.repeat(20_000) + ']'.repeat(20_000);
+    expect(map(event(`"deep":${deep}`))).toMatchObject({ messages: [{ headers: { deep } }] });
+  });
+
+  test('may begin with a byte-order mark, and so may its data', async () => {
+    const utf16 = Buffer.from('\uFEFF{"a":1}', 'utf16le').toString('base64');
+    const messages = [{ payload: '{"a":1}' }];
+    expect(map(`\uFEFF${event(`"data_base64":"${utf16}"`)}`)).toMatchObject({ messages });
+    const mapping: Mapping = (_, { body }) => ({ id: '1', messageType: 't', payload: JSON.parse(body) });
+    expect(map('\uFEFF{"a":1}', mapping)).toMatchObject({ messages });
+    expect(await read('\uFEFF{"a":1}', {})).toEqual({ a: 1 });
+  });
+
+  test('causes a warning if its mapping rounds, and none with parseJson', () => {
+    const warnings = watchWarnings();
+    const by = (parse: (text: string) => unknown) =>
+      map(body, (_, opened) => ({ id: '1', messageType: 't', payload: parse(opened.body) }));
+    expect(by(parseJson)).toMatchObject({
+      messages: [{ payload: expect.stringContaining(`"n":"${digits}"`) }],
+    });
+    expect(warnings()).toEqual([]);
+    by(JSON.parse);
+    expect(warnings()).toEqual([expect.stringContaining('message.payload.lines[].n')]);
+  });
+
+  test.each([
+    [{ payload: { m: new Map([[1, 2]]) } }, 'payload.m'],
+    [{ payload: { n: Number.NaN } }, 'payload.n'],
+    [{ headers: new Map([['a', 'b']]) }, 'headers'],
+    [{ partitonKey: 'k' }, 'did you mean partitionKey'],
+  ])('is unreadable if its mapping would lose something (%#)', (fields, cause) => {
+    expect(mapped(fields)).toEqual({ unreadable: { reason: expect.stringContaining(cause) } });
+  });
+
+  test('may be mapped to a bigint, and to an unknown field with a warning', () => {
+    const warnings = watchWarnings();
+    expect(mapped({ payload: [1n], headers: { n: 2n }, comment: '' })).toMatchObject({
+      messages: [{ payload: '["1"]', headers: { n: '2' } }],
+    });
+    expect(warnings()).toEqual([expect.stringContaining('comment')]);
+  });
+});

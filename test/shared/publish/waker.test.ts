@@ -1,0 +1,143 @@
+import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { createWaker, readWake, wakeBody, wakeTypes } from '../../../shared/publish/waker.ts';
+import { hang, stopClock } from '../../support/clock.ts';
+
+let skip: (ms: number) => void;
+beforeEach(() => {
+  skip = stopClock();
+});
+
+function recorder(send: () => Promise<void> = async () => undefined) {
+  const sent: { hops: number; delay: number }[] = [];
+  const waker = createWaker(
+    async (body, delay) => {
+      sent.push({ hops: readWake(body)?.wakeHops ?? Number.NaN, delay });
+      await send();
+    },
+    { windowMs: 60, timeoutMs: 40 },
+  );
+  return { sent, waker };
+}
+
+describe('a wake is throttled, and the last one of a burst is never dropped', () => {
+  test('the first goes at once, one more goes delayed by a second, the rest are covered by it', async () => {
+    const { sent, waker } = recorder();
+    for (let n = 0; n < 20; n++) await waker.wake();
+    expect(sent).toEqual([
+      { hops: 0, delay: 0 },
+      { hops: 0, delay: 1 },
+    ]);
+  });
+
+  test('after the window the next one goes at once again', async () => {
+    const { sent, waker } = recorder();
+    await waker.wake();
+    skip(60);
+    await waker.wake();
+    await waker.wake();
+    expect(sent.map(({ delay }) => delay)).toEqual([0, 0, 1]);
+  });
+
+  test('a failed wake does not suppress later ones', async () => {
+    const { sent, waker } = recorder(async () => {
+      throw new Error('no queue');
+    });
+    await waker.wake();
+    await waker.wake();
+    expect(sent.map(({ delay }) => delay)).toEqual([0, 0]);
+  });
+
+  test('fresh work is not covered by a wake that is near its hop limit', async () => {
+    const { sent, waker } = recorder();
+    await waker.wake(7);
+    await waker.wake(7);
+    await waker.wake(0);
+    expect(sent).toEqual([
+      { hops: 7, delay: 0 },
+      { hops: 7, delay: 1 },
+      { hops: 0, delay: 1 },
+    ]);
+  });
+});
+
+describe('a wake is a hint', () => {
+  test('it never rejects, and costs its caller no more than its limit', async () => {
+    const waking = recorder(hang).waker.wake();
+    skip(40);
+    await waking;
+    const throwing = createWaker(() => {
+      throw new Error('at once');
+    });
+    await expect(throwing.wake()).resolves.toBe(undefined);
+  });
+
+  test('a retry that is due soon gets a delayed wake', async () => {
+    const { sent, waker } = recorder();
+    await waker.wakeIn(4.2);
+    await waker.wakeIn(900);
+    await waker.wakeIn(Number.NaN);
+    expect(sent.map(({ delay }) => delay)).toEqual([5, 900]);
+  });
+
+  test('a longer wait becomes a chain of wakes, into which the chains of later runs merge', async () => {
+    using now = vi.spyOn(Date, 'now').mockReturnValue(0);
+    const delays: number[] = [];
+    const queue: { at: number; body: string }[] = [];
+    const send = async (body: string, seconds: number) => {
+      delays.push(seconds);
+      queue.push({ at: Date.now() + seconds * 1000, body });
+    };
+    for (const seconds of [0, 60, 120]) {
+      now.mockReturnValue(seconds * 1000);
+      await createWaker(send).wakeIn(3_000 - seconds);
+    }
+    const worker = createWaker(send);
+    for (const { at, body } of queue) {
+      now.mockReturnValue(at);
+      const dueAt = readWake(body)?.dueAt;
+      if (dueAt) await worker.passOn(dueAt);
+    }
+    expect(delays).toEqual([300, 240, 180, 900, 900, 900]);
+    expect(queue.at(-1)).toEqual({ at: 3_000_000, body: wakeBody(0) });
+  });
+
+  test('two wakes for the same time become one', async () => {
+    const { sent, waker } = recorder();
+    await waker.wakeIn(30);
+    await waker.wakeIn(30);
+    await waker.wakeIn(29.6);
+    await waker.wakeIn(10);
+    expect(sent.map(({ delay }) => delay)).toEqual([30, 10]);
+  });
+
+  test('what is due already is a wake for now', async () => {
+    const { sent, waker } = recorder();
+    await waker.wakeIn(-3);
+    expect(sent.map(({ delay }) => delay)).toEqual([0]);
+  });
+
+  test('types are woken once each, and one without a queue is left out', async () => {
+    const orders = recorder();
+    await wakeTypes(new Map([['order.placed', orders.waker]]), ['order.placed', 'order.placed', 'other']);
+    expect(orders.sent).toHaveLength(1);
+  });
+
+  test("a wake's body carries the hop count, an empty object means zero, and anything else is not a wake", () => {
+    expect(readWake(wakeBody(3))).toEqual({ wakeHops: 3 });
+    for (const body of ['{}', '{"wakeHops":"3"}', '{"wakeHops":-1}', '{"wakeHops":1.5}']) {
+      expect(readWake(body)).toEqual({ wakeHops: 0 });
+    }
+    for (const body of [
+      '',
+      'no JSON',
+      'null',
+      '[]',
+      '5',
+      '{"orderId":"42"}',
+      '{"wakeHops":1,"id":2}',
+      '{"dueAt":5}',
+    ]) {
+      expect(readWake(body)).toBeUndefined();
+    }
+  });
+});

@@ -1,0 +1,77 @@
+/** A test file's name says what it needs, and that decides its project. CONTRIBUTING.md has the table. */
+import { globSync } from 'node:fs';
+import type { TestProjectInlineConfiguration } from 'vitest/config';
+
+type Project = TestProjectInlineConfiguration;
+
+/** These folders have commands of their own, because they need a package registry, a SQL Server or Chromium. */
+const OWN_COMMAND = ['test/{package,upgrade,sqlserver,browser,deploy,localstack}/**'];
+
+export const testFiles: readonly string[] = globSync('test/**/*.test.ts', { exclude: OWN_COMMAND });
+
+const NEEDS = ['tools', 'cdk', 'pg', 'db'] as const;
+
+/** The word before `.test.ts`, if it is one of these. A file without one is a pure unit test. */
+export function needsOf(file: string): (typeof NEEDS)[number] | undefined {
+  return NEEDS.find((needs) => file.endsWith(`.${needs}.test.ts`));
+}
+
+const env = {
+  // No server is in this half-hour zone, so any use of the machine's local time shows.
+  TZ: 'America/St_Johns',
+  // The CDK takes five seconds per process to load its CloudFormation rules. Tests of those rules turn them on.
+  CDK_VALIDATION: 'false',
+};
+
+/** These limits only end a test that hangs. On a busy machine, a process can stand still for seconds. */
+const patience = { testTimeout: 60_000, hookTimeout: 120_000, expect: { poll: { timeout: 20_000 } } };
+
+const common = { env, ...patience, setupFiles: ['test/support/quiet.ts'], pool: 'forks' };
+const BUNDLES = 'test/support/global-bundles.ts';
+
+/** Sorts files into projects. A project's server and bundles are only made if one of its files runs. */
+export function projectsOf(files: readonly string[]): Project[] {
+  const needing = (...wanted: ReturnType<typeof needsOf>[]) =>
+    files.filter((file) => wanted.includes(needsOf(file)));
+  return [
+    { test: { name: 'unit', ...common, include: needing(undefined) } },
+    { test: { name: 'tools', ...common, include: needing('tools'), globalSetup: [BUNDLES] } },
+    {
+      // Loading and warming up the CDK takes longer than most of these files run, so they share their processes.
+      test: {
+        name: 'cdk',
+        env,
+        ...patience,
+        include: needing('cdk'),
+        globalSetup: [BUNDLES],
+        isolate: false,
+        unstubEnvs: true,
+      },
+    },
+    {
+      test: {
+        name: 'postgres',
+        ...common,
+        provide: { engine: 'postgres' },
+        include: needing('pg', 'db'),
+        globalSetup: [BUNDLES, 'test/support/global-postgres.ts'],
+      },
+    },
+  ];
+}
+
+/**
+ * On the SQL Server that RELAYBOX_SQLSERVER_URL names. Without it every test is collected and reported as skipped, by
+ * name and in the count, never as passed. The files then share a process and its modules, so that this costs seconds.
+ */
+export const onSqlServer: Project = {
+  test: {
+    name: 'sqlserver',
+    ...common,
+    provide: { engine: 'sqlserver' },
+    include: [...testFiles.filter((file) => needsOf(file) === 'db'), 'test/sqlserver/**/*.test.ts'],
+    ...(process.env['RELAYBOX_SQLSERVER_URL']
+      ? {}
+      : { runner: 'test/support/engine/skip-all.ts', isolate: false }),
+  },
+};

@@ -1,0 +1,247 @@
+import { Deadline } from '../../shared/core/deadline.ts';
+import type { DatabaseResult, InboxDatabase } from '../../shared/engines/sqlserver/driver/database.ts';
+import { claimFollowers, claimKeyed, claimUnkeyed } from '../../shared/engines/sqlserver/inbox/claim.ts';
+import { sqlServerInboxStore } from '../../shared/engines/sqlserver/inbox/store.ts';
+import { recordCycle, sqlServerOperations } from '../../shared/engines/sqlserver/operations/operations.ts';
+import { hintedDatabase } from '../../shared/engines/sqlserver/plan-hints.ts';
+import { sequenceDrift } from '../../shared/engines/sqlserver/schema/check.ts';
+import { asClaimedInbox, type ClaimedInboxMessage } from '../../shared/inbox/store/store.ts';
+import { operate } from '../../shared/operations/operate.ts';
+import { inboxRow } from '../../shared/store-suite/inbox/harness.ts';
+import type { Transaction } from '../../shared/transaction/transaction.ts';
+import { MARK, type Sent, names as usualNames } from './sqlserver-statements.ts';
+
+const ID = '01890000-0000-7000-8000-00000000abcd';
+const KEY = 'AB'.repeat(32);
+
+/** What any statement is answered here: a row with every column that somebody reads. */
+const everything: Record<string, unknown> = {
+  id: ID,
+  key: KEY,
+  token: ID,
+  lock_token: ID,
+  exhausted: 1,
+  bytes: 1,
+  alone: 0,
+  done: 1,
+  next_type: null,
+  ended: 0,
+  added: 1,
+  differs: 0,
+  first: 1,
+  consumer: MARK,
+  source: MARK,
+  external_message_id: MARK,
+  message_type: MARK,
+  payload: MARK,
+  partition_key: MARK,
+  sequence: '1',
+  retry_count: 1,
+  max_retries: 5,
+  created_at: '2026-11-30T00:00:00.000Z',
+  destination: MARK,
+  bucket: 3,
+  state: 3,
+  running: false,
+  orphaned: true,
+  wrong: true,
+  missing: true,
+  changed: 0,
+  removed: 0,
+  busy: false,
+  count: 0,
+  worker: MARK,
+  age: 1,
+};
+
+/** A database that answers that, and remembers what it was asked. */
+function recording(by: () => string, sent: Sent[], answer: Record<string, unknown>[]): InboxDatabase {
+  const recorder =
+    (begun?: number) =>
+    async (text: string, values: unknown[] = []): Promise<DatabaseResult> => {
+      sent.push({
+        by: by(),
+        text,
+        values,
+        transaction: begun === undefined ? undefined : `${by()} ${begun}`,
+      });
+      return { rows: answer, sets: [answer] };
+    };
+  const end = async () => undefined;
+  const begin = async (): Promise<Transaction<unknown>> => ({
+    tx: undefined,
+    executor: { query: recorder(sent.length) },
+    commit: end,
+    rollback: end,
+    destroy: end,
+  });
+  return { query: recorder(), begin };
+}
+
+/** Every statement of the inbox and of the operators' commands, as they are sent. */
+export async function inboxStatements(names = usualNames): Promise<readonly Sent[]> {
+  const sent: Sent[] = [];
+  let by = '';
+  const database = recording(() => by, sent, [everything]);
+  const run = async (name: string, work: () => Promise<unknown>): Promise<void> => {
+    by = name;
+    // What an answer like that leads to is no matter here: a figure may be missing in it.
+    await work().catch(() => undefined);
+  };
+  const store = sqlServerInboxStore(database, names);
+  const transaction = await store.begin({ idleMs: 1, lockMs: 1, statementMs: 1 });
+  const request = {
+    consumer: '',
+    messageType: MARK,
+    limit: 50,
+    maxBytes: 1000,
+    leaseMs: 30_000,
+    onFailedKey: 'block',
+  } as const;
+  const plain = claimed(null);
+  const keyed = claimed(MARK);
+
+  await run('ingest', () => store.ingest([inboxRow({ payload: MARK, partitionKey: MARK })]));
+  await run('claim', () => store.claim(request));
+  await run('claim again', () => store.claim({ ...request, maxRetries: 3 }));
+  await run('claim of one source', () => store.claim({ ...request, source: MARK }));
+  await run('mark', () => store.markProcessed(transaction, plain));
+  await run('mark keyed', () => store.markProcessed(transaction, keyed));
+  for (const batch of [
+    [plain, plain],
+    [plain, keyed],
+  ])
+    await run('mark a batch', async () =>
+      store.commitProcessed?.(await store.begin({ idleMs: 1, lockMs: 1, statementMs: 1 }), batch),
+    );
+  await run('claim followers', () =>
+    claimFollowers(hintedDatabase(database, names), names, { ...request, depth: 49, heads: [keyed] }),
+  );
+  for (const message of [plain, keyed]) {
+    const failures = [{ message, reason: MARK, retryInSeconds: 1.5 }];
+    await run('fail', () => store.markFailed(failures, { onFailedKey: 'block' }));
+    await run('release', () => store.release([message]));
+  }
+  await run('renew', () => store.renew([plain, keyed], 1000));
+  await run('receive', () =>
+    store.receive(transaction, { consumer: MARK, source: MARK, externalMessageId: MARK }),
+  );
+  await run('mark ended', () => store.markEnded(transaction, keyed, request));
+  await run('unavailable', () =>
+    store.markUnavailable(request, { failures: 1, reason: MARK, retryInSeconds: 1 }),
+  );
+  await run('throttle', () => store.throttle(request, { seconds: 1, reason: MARK }));
+  await run('read starts', () => store.readStarts(request));
+  await run('swap starts', () => store.swapStarts(request, MARK, MARK));
+  await run('available', () => store.markAvailable(request));
+  await run('probe', () =>
+    sqlServerInboxStore(
+      recording(() => by, sent, []),
+      names,
+    ).claim(request),
+  );
+  await run('compare receipt', () =>
+    store.differsFromReceipt(transaction, { consumer: MARK, source: MARK, externalMessageId: MARK }),
+  );
+  await run('find receipt', async () =>
+    store.findReceipt?.(transaction, { consumer: MARK, source: MARK, externalMessageId: MARK }),
+  );
+  await run('find rows', async () =>
+    store.findRows?.({ consumer: MARK, source: MARK, externalMessageIds: [MARK] }),
+  );
+  await run('due', () => store.secondsToNextDue({ consumer: '', messageType: MARK }));
+  await run('second consumer', () => store.claim({ ...request, consumer: MARK }));
+
+  const leases = {
+    lease: async ({ destination }: { destination: string }) => ({ destination, token: ID, buckets: [3] }),
+    release: async () => undefined,
+  };
+  const tables = { ...names.plain, planHints: names.planHints };
+  const { operations, maintenance } = sqlServerOperations({ source: database, tables, leases });
+  const by_ = { by: MARK, reason: MARK };
+  const requests = [
+    { command: 'status' },
+    { command: 'failed', box: 'outbox' },
+    { command: 'failed', box: 'inbox' },
+    { command: 'failed', messageType: MARK },
+    { command: 'show', id: ID, payload: true },
+    { command: 'show', source: MARK, externalMessageId: MARK },
+    { command: 'requeue', ids: [ID] },
+    { command: 'discard', ids: [ID], ...by_ },
+    { command: 'pause', destination: 'orders', ...by_ },
+    { command: 'pause', messageType: MARK, force: true, ...by_ },
+    { command: 'resume', destination: 'orders' },
+    { command: 'resume', messageType: MARK },
+    { command: 'requeue', ids: [ID], payload: JSON.stringify(MARK), ...by_ },
+    {
+      command: 'groups',
+      box: 'inbox',
+      unhandled: true,
+      error: MARK,
+      since: 60,
+      until: '2026-01-01T00:00:00Z',
+    },
+    ...['due', 'parked', 'pending', 'processed'].flatMap((state) => [
+      { command: 'list', state, destination: MARK, partitionKey: MARK },
+      { command: 'list', state, messageType: MARK, source: MARK, partitionKey: MARK, blocking: false },
+    ]),
+    { command: 'doctor' },
+    { command: 'health' },
+    ...['outbox', 'inbox', 'receipts'].flatMap((from) => [
+      { command: 'purge', from, olderThanDays: 30 },
+      { command: 'purge', from, olderThanDays: 30, dryRun: true },
+    ]),
+  ];
+  for (const one of requests) await run(one.command, () => operate(operations, one));
+  const none = sqlServerOperations({ source: recording(() => by, sent, []), tables, leases });
+  await run('show', () =>
+    operate(none.operations, { command: 'show', source: MARK, externalMessageId: MARK }),
+  );
+  await run('show', () => operate(none.operations, { command: 'show', id: ID.slice(-12) }));
+  await run('trace', () => operate(none.operations, { command: 'trace', id: MARK, around: 60 }));
+  await run('trace', () =>
+    operate(none.operations, { command: 'trace', id: ID.slice(-12), around: '2026-01-01T00:00:00Z' }),
+  );
+  const permitted = sqlServerOperations({
+    source: recording(() => by, sent, [{ readable: 1 }]),
+    tables,
+    leases,
+  });
+  await run('trace', () => permitted.operations.archive());
+  await run('trace', () => operations.archived([ID], 9));
+  const replacement = { id: ID, copyId: ID, payload: MARK, note: MARK };
+  await run('requeue', () => operations.inbox.replace(replacement));
+  await run('requeue', () => operations.inbox.requeue([ID]));
+  await run('discard', () => operations.inbox.discard([ID], MARK));
+  await run('status', () => operations.vitals());
+  for (const { look } of operations.checks) await run('doctor', look);
+  for (const box of ['outbox', 'inbox'] as const)
+    await run('health', () => sequenceDrift(database, names, box));
+  for (const claim of [claimUnkeyed, claimKeyed])
+    await run('claim a probe', () =>
+      claim(hintedDatabase(database, names), names, { ...request, joining: false, probing: true, from: '1' }),
+    );
+  await run('orphans', () => maintenance.releaseOrphans(Deadline.in(60_000)));
+  await run('keys', () => maintenance.repairKeys(Deadline.in(60_000)));
+  await run('normalise', () => maintenance.normalise());
+  await run('cycle', () => recordCycle(database, names, MARK));
+  return sent;
+}
+
+function claimed(partitionKey: string | null): ClaimedInboxMessage {
+  return asClaimedInbox({
+    rowId: ID,
+    lockToken: ID,
+    consumer: '',
+    source: MARK,
+    externalMessageId: MARK,
+    messageType: MARK,
+    payload: MARK,
+    headers: {},
+    correlationId: null,
+    partitionKey,
+    attempt: 1,
+    maxRetries: 5,
+    createdAt: '2026-11-30T00:00:00.000Z',
+  });
+}
