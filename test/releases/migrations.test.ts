@@ -20,12 +20,20 @@ function filesOf(release: Release, engine: string): string[] {
 
 /** The keys under which a release's `migrate` recorded its steps. */
 function keysOf(release: Release, engine: string): string[] {
-  return filesOf(release, engine).flatMap((file, index) =>
+  const files = filesOf(release, engine).map((file, index) =>
     [...file.matchAll(/^-- step: ([^,\n]+)/gm)].map(([, name]) => `${index + 1} ${name}`),
   );
+  // A pattern that matched nothing would let every comparison pass.
+  expect(files.length).toBeGreaterThan(0);
+  expect(files).not.toContainEqual([]);
+  return files.flat();
 }
 
-const withoutComments = (step: Step) => ({ ...step, text: step.text.replace(/^\s*--.*\n/gm, '') });
+/** A step as its file has it, without comments. SQL Server is sent a procedure as a literal inside EXEC. */
+function asWritten(step: Step): Step {
+  const [, literal] = /^EXEC \(N'(.*^CREATE OR ALTER PROCEDURE .*)'\);$/ms.exec(step.text) ?? [];
+  return { ...step, text: (literal?.replaceAll("''", "'") ?? step.text).replace(/^\s*--.*\n/gm, '') };
+}
 
 describe.each(engines)('the migrations for $engine', ({ engine, names, steps }) => {
   test.each(releases)('keep the name of every step of $version, so that none runs again', (release) => {
@@ -35,8 +43,8 @@ describe.each(engines)('the migrations for $engine', ({ engine, names, steps }) 
   // 0.2.0 rewrote the steps of 0.1.0. The dump of 0.1.0 shows that the later steps make up for that.
   test.each(releases.slice(1))('keep the versions of $version as they were released', (release) => {
     const files = filesOf(release, engine);
-    expect(steps.filter(({ version }) => version <= files.length).map(withoutComments)).toEqual(
-      stepsOfFiles(files, names.placeholders).map(withoutComments),
+    expect(steps.filter(({ version }) => version <= files.length).map(asWritten)).toEqual(
+      stepsOfFiles(files, names.placeholders).map(asWritten),
     );
   });
 });
@@ -55,6 +63,7 @@ describe.each(releases)('SQL Server after $version', (release) => {
     const steps = sqlServerSteps(sqlServerNames());
     const done = keysOf(release, 'sqlserver');
     const columns = columnsOf(recorded(release, 'sqlserver/schema.sql'));
+    expect(columns).toContain('[OutboxMessages].[Payload]');
     for (const step of steps.filter((each) => !done.includes(stepKey(each)))) {
       columns.push(...columnsOf(step.text));
       for (const [, table, body = ''] of step.text.matchAll(/CREATE INDEX \S+ ON \[dbo\]\.(\S+) ([^;]*)/g)) {

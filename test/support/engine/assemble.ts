@@ -112,13 +112,15 @@ interface Queries<Result> {
   query(text: string, values?: unknown[]): Promise<Result>;
 }
 
-/** Reports each statement after it has run. */
+/** Reports each statement after it has run, and to `sending` before. */
 export function watched<Result extends { readonly rows: Record<string, unknown>[] }>(
   database: Queries<Result>,
   see: (text: string, rows: readonly Record<string, unknown>[]) => void,
+  sending?: () => void,
 ): Queries<Result> {
   return {
     async query(text, values) {
+      sending?.();
       const result = await database.query(text, values);
       see(text, result.rows);
       return result;

@@ -49,7 +49,7 @@ async function create({ timezone, searchPath, tables = {} }: DatabaseOptions = {
     ...postgresOperations({ source: pool, tables, leases: own.outbox }),
     stranger: () => stranger(pool, url),
     recordCycle: (worker) => recordCycle(pool, names, worker),
-    watchedOutbox: (see) => postgresOutboxStore(watched(pool, see), names),
+    watchedOutbox: (see, sending) => postgresOutboxStore(watched(pool, see, sending), names),
     producer: postgresOutbox(tables),
     insertRows: (tx, rows) => insertRows(tx, names, rows),
     drop: () => created.drop(),

@@ -52,7 +52,7 @@ async function create({ tables = {}, snapshot }: DatabaseOptions = {}): Promise<
     ...sqlServerOperations({ source: looking, tables, leases: own.outbox }),
     stranger: () => stranger(looking, url),
     recordCycle: (worker) => recordCycle(looking, names, worker),
-    watchedOutbox: (see) => sqlServerOutboxStore(watched(looking, see), names),
+    watchedOutbox: (see, sending) => sqlServerOutboxStore(watched(looking, see, sending), names),
     producer: sqlServerOutbox(tables),
     insertRows: (tx, rows) => insertRows(tx, addSql(names), rows),
     async drop() {

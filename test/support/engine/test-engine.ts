@@ -93,7 +93,10 @@ export interface EngineDatabase extends TableGateway {
   /** Another function instance. Dropping the database closes it. */
   instance(options?: { readonly url?: string; readonly max?: number }): EngineInstance;
   /** The outbox's store, with every statement that it runs shown, and the rows that came. */
-  watchedOutbox(see: (text: string, rows: readonly Record<string, unknown>[]) => void): FullOutboxStore;
+  watchedOutbox(
+    see: (text: string, rows: readonly Record<string, unknown>[]) => void,
+    sending?: () => void,
+  ): FullOutboxStore;
   /** Begins a transaction of an application. */
   begin(limits?: TransactionLimits): Promise<ProducerTransaction>;
   /** Adds messages in one committed transaction and returns their ids. */

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { only, SHORT_MS, until } from '../../../../shared/store-suite/case.ts';
 import {
@@ -126,7 +126,11 @@ describe('promise 5: parking is fenced', () => {
   });
 
   it('a follower that is being parked while the row before it is settled is not left behind', async () => {
-    const { store } = harness;
+    let unanswered = 0;
+    const store = db.watchedOutbox(
+      () => unanswered--,
+      () => unanswered++,
+    );
     const rows = keyed('k', 3);
     await store.add(rows.slice(0, 1));
     const lease = await mustLease(store);
@@ -134,12 +138,13 @@ describe('promise 5: parking is fenced', () => {
     if (head) await store.settle(lease, failure(head, 0), KEEP);
     const again = only(await readAll(store, lease));
     await store.add(rows.slice(1));
-    // Locking the lease row queues both statements in the database: first the parking, then the settle.
     const blocker = await db.hold('leases');
     const reading = readAll(store, lease, { except: [again.id] });
-    await sleep(150);
+    await expect.poll(db.waiting, { message: 'the parking waits for the lease row' }).toBe(1);
     const settling = store.settle(lease, outcome({ published: [again] }), KEEP);
-    await sleep(150);
+    await nextTurn();
+    // If the store has sent the settle too, it gets its snapshot now, and misses the parked rows.
+    await expect.poll(db.waiting).toBe(unanswered);
     await blocker.release();
     await Promise.all([reading, settling]);
     expect(ids(await readAll(store, lease))).toEqual(ids(rows.slice(1)));

@@ -1,25 +1,40 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
+import { transactionClient } from '../../../../../../shared/engines/postgres/driver/tx/client.ts';
 import { controlOf } from '../../../../../../shared/engines/postgres/driver/tx/control.ts';
+import { TransactionScope } from '../../../../../../shared/transaction/scope.ts';
 
-describe('the guard of a transaction', () => {
-  test.each([
-    'COMMIT',
-    ' \n;;\t begin',
-    '-- x\nEND;',
-    '-- x\rcommit',
-    '-- x /* \n commit',
-    '/* a */ /* b */ abort',
-    '/* a /* nested */ COMMENT */ commit',
-    '/**/commit',
-    'start/* */transaction',
-    'PREPARE TRANSACTION $$x$$',
-    'rollback',
-    'Rollback and chain',
-    'ROLLBACK WORK',
-    "rollback prepared 'x'",
-    ';/* a */;commit and chain',
-  ])('refuses %j', (text) => {
-    expect(controlOf(text)).toBeDefined();
+describe('a statement that begins or ends a transaction', () => {
+  const controls = [
+    ['COMMIT', 'commit'],
+    [' \n;;\t begin', 'begin'],
+    ['-- x\nEND;', 'end'],
+    ['-- x\rcommit', 'commit'],
+    ['-- x /* \n commit', 'commit'],
+    ['/* a */ /* b */ abort', 'abort'],
+    ['/* a /* nested */ COMMENT */ commit', 'commit'],
+    ['/**/commit', 'commit'],
+    ['start/* */transaction', 'start transaction'],
+    ['PREPARE TRANSACTION $$x$$', 'prepare transaction'],
+    ['rollback', 'rollback'],
+    ['Rollback and chain', 'rollback'],
+    ['ROLLBACK WORK', 'rollback'],
+    ["rollback prepared 'x'", 'rollback'],
+    [';/* a */;commit and chain', 'commit'],
+  ];
+
+  test.each(controls)('is recognised in %j', (text, words) => {
+    expect(controlOf(text)).toBe(words);
+  });
+
+  test.each(controls)('is refused by tx in %j, before a connection is taken', async (text, words) => {
+    const begin = vi.fn();
+    const { tx } = transactionClient(new TransactionScope(begin));
+    // By itself, a BEGIN would open a nested transaction.
+    await expect(tx.query(`${text}\n; SELECT 1`)).rejects.toMatchObject({
+      name: 'TransactionError',
+      message: expect.stringContaining(words.toUpperCase()),
+    });
+    expect(begin).not.toHaveBeenCalled();
   });
 
   test.each([
@@ -43,11 +58,11 @@ describe('the guard of a transaction', () => {
     '"commit"',
     '(select 1)',
     '',
-  ])('lets %j pass', (text) => {
+  ])('is not seen in %j', (text) => {
     expect(controlOf(text)).toBeUndefined();
   });
 
-  test('takes no longer than reading the text, however many comments lead it', () => {
+  test('is found in no more time than it takes to read the text, however many comments lead it', () => {
     const began = process.cpuUsage();
     for (const comment of ['/* --------- */\n', '/*', '/*/', '--\n', ';', '-- /* */\r', ' ']) {
       controlOf(`${comment.repeat(100_000)}select 1`);
