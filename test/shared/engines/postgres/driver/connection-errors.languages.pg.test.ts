@@ -10,7 +10,7 @@ import { execute } from '../../../../../shared/engines/postgres/driver/execute.t
 import { postgresInboxStore } from '../../../../../shared/engines/postgres/inbox/store.ts';
 import { postgresNames } from '../../../../../shared/engines/postgres/names.ts';
 import { migrate } from '../../../../../shared/engines/postgres/schema/migrate.ts';
-import { transact } from '../../../../../shared/inbox/attempt/attempt.ts';
+import { commit, transact } from '../../../../../shared/inbox/attempt/attempt.ts';
 import { ingest } from '../../../../../shared/inbox/sqs/ingest.ts';
 import { cli } from '../../../../support/cli.ts';
 import { createDatabase } from '../../../../support/database.ts';
@@ -98,17 +98,17 @@ describe('in any server language', () => {
     const signal = new AbortController().signal;
     const end = await transact(
       { store, limitMs: 20_000, fullTime: true, signal, drainMs: 1 },
-      async (begin) => {
-        const { tx } = await begin();
-        await tx.query(statement);
-        return { commit: true, value: undefined };
+      async ({ begin }) => {
+        const transaction = await begin();
+        await transaction.tx.query(statement);
+        return commit(transaction, undefined);
       },
     );
     await holder.query('ROLLBACK');
     holder.release();
     expect(end).toMatchObject({
       kind: 'failure',
-      failure: { kind: 'failed', reason: expect.stringContaining('нечто пошло не так') },
+      failure: { cause: 'error', reason: expect.stringContaining('нечто пошло не так') },
     });
   });
 

@@ -19,7 +19,7 @@ import {
   postgresOperations,
   recordCycle,
 } from '../../../../../shared/engines/postgres/operations/operations.ts';
-import { sessionOn } from '../../../../../shared/engines/postgres/operations/runner.ts';
+import { runnerOn } from '../../../../../shared/engines/postgres/operations/runner.ts';
 import { Floors } from '../../../../../shared/engines/postgres/outbox/floors.ts';
 import { outboxReads } from '../../../../../shared/engines/postgres/outbox/read.ts';
 import { postgresOutboxStore } from '../../../../../shared/engines/postgres/outbox/store.ts';
@@ -248,7 +248,7 @@ export async function operations(database: PostgresDatabase, note: Note): Promis
 }
 
 export async function maintenance(database: PostgresDatabase, note: Note): Promise<void> {
-  const repairs = repairsOf(sessionOn(database, names));
+  const repairs = repairsOf(runnerOn(database, names));
   await note('maintenance: normalise', () => repairs.normalise());
   await note('maintenance: release followers', () => repairs.releaseFollowers(lease, ['k']));
   await note('maintenance: check keys', () => repairs.keys(['', '', '']));
