@@ -1,21 +1,32 @@
 import type { TestProject } from 'vitest/node';
+import { postgresNames } from '../../shared/engines/postgres/names.ts';
+import { migrate } from '../../shared/engines/postgres/schema/migrate.ts';
 import { startPostgres } from '../../shared/testing/postgres.ts';
+import { createDatabaseOn } from './server.ts';
 
 declare module 'vitest' {
   export interface ProvidedContext {
     /** Superuser URL of the PostgreSQL server that all test files share. */
     postgresUrl: string;
+    /** The name of a migrated database on it. Copying that takes a tenth of the time of a migration. */
+    postgresTemplate: string;
   }
 }
 
 /** One server for the whole run; every test file makes a database of its own on it. */
-export default async function setup(project: TestProject): Promise<(() => Promise<void>) | undefined> {
+export default async function setup(project: TestProject): Promise<() => Promise<void>> {
   const given = process.env['RELAYBOX_TEST_POSTGRES_URL'];
-  if (given) {
-    project.provide('postgresUrl', given);
-    return undefined;
+  const server = given
+    ? { url: given, stop: async () => undefined }
+    : await startPostgres({ durable: false });
+  try {
+    const template = await createDatabaseOn(server.url);
+    await migrate(template.pool, postgresNames()).finally(() => template.pool.end());
+    project.provide('postgresUrl', server.url);
+    project.provide('postgresTemplate', template.name);
+    return () => template.drop().finally(() => server.stop());
+  } catch (error) {
+    await server.stop();
+    throw error;
   }
-  const server = await startPostgres({ durable: false });
-  project.provide('postgresUrl', server.url);
-  return () => server.stop();
 }

@@ -1,7 +1,8 @@
+import { inject } from 'vitest';
 import type { Database } from '../../shared/engines/postgres/driver/database.ts';
 import { type Names, type PostgresTables, postgresNames } from '../../shared/engines/postgres/names.ts';
 import { migrate } from '../../shared/engines/postgres/schema/migrate.ts';
-import { createDatabase, type TestDatabase } from './database.ts';
+import { createDatabaseOn, type TestDatabase } from './server.ts';
 
 /** A migrated database for one test file. */
 export interface MigratedDatabase extends TestDatabase {
@@ -14,8 +15,14 @@ export async function createMigratedDatabase(
   settings: Record<string, string> = {},
   tables: PostgresTables = {},
 ): Promise<MigratedDatabase> {
-  const created = await createDatabase(settings);
+  // Other names or settings may change what a migration does, so they get a migration of their own.
+  const plain = Object.keys({ ...settings, ...tables }).length === 0;
+  const created = await createDatabaseOn(
+    inject('postgresUrl'),
+    settings,
+    plain ? inject('postgresTemplate') : undefined,
+  );
   const names = postgresNames(tables);
-  await migrate(created.pool, names);
+  if (!plain) await migrate(created.pool, names);
   return { ...created, database: created.pool, tables: names };
 }
