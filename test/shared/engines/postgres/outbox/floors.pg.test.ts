@@ -19,6 +19,7 @@ import {
   readAll,
 } from '../../../../../shared/store-suite/outbox/harness.ts';
 import { type LocalPostgres, startPostgres } from '../../../../../shared/testing/postgres.ts';
+import { asAdmin } from '../../../../support/server.ts';
 import { until } from '../../../../support/until.ts';
 
 const names = postgresNames({});
@@ -264,6 +265,13 @@ it('a checkpoint from before the crash of a server process is never final', asyn
   const { rows } = await pool.query('SELECT pg_backend_pid() AS pid');
   process.kill(rows[0].pid, 'SIGKILL');
   await crashed;
+  // The server ends its sessions one by one, so an old one may still answer. It takes a new one only after the recovery.
+  const recovered = () =>
+    asAdmin(server.url, async () => undefined).then(
+      () => true,
+      () => false,
+    );
+  await until(recovered, Boolean);
   expect(
     await until(
       () => final().catch(() => 'down'),
