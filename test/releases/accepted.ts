@@ -38,6 +38,7 @@ export const acceptedInApi: Accepted = {
     [/ defineMessages is gone or/, GENERIC],
     [/ TestRelaybox refuses/, 'Only `testRelaybox` can supply the constructor’s argument.'],
   ],
+  '0.3.0': [[/ defineMessages is gone or/, GENERIC]],
 };
 
 export const acceptedInCli: Accepted = {
