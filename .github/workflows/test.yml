@@ -53,3 +53,4 @@ jobs:
       - name: Use the matrix's Node instead of the project's
         run: rm node_modules/.bin/node
       - run: npm test
+      - run: npm run test:slow

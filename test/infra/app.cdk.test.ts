@@ -174,7 +174,7 @@ describe('npx cdk synth', () => {
         'relaybox:example=true',
       ];
       await run(process.execPath, [...synth, '--output', one], { env });
-      // This run skips rebuilding our own bundles: build-functions.pg.test.ts shows that they are reproducible.
+      // This run skips rebuilding our own bundles: build-functions.stack.test.ts shows that they are reproducible.
       await run(process.execPath, [...synth, '--output', two, '--app', 'node infra/app.ts'], { env });
       expect(assetsOf(two)).toEqual(assetsOf(one));
     } finally {

@@ -9,7 +9,36 @@ const OWN_COMMAND = ['test/{package,upgrade,sqlserver,browser,deploy,localstack}
 
 export const testFiles: readonly string[] = globSync('test/**/*.test.ts', { exclude: OWN_COMMAND });
 
-const NEEDS = ['tools', 'cdk', 'pg', 'db'] as const;
+/** The slowest files. `npm run test:slow` runs them, and `npm test` all others. */
+export const SLOW: readonly string[] = [
+  // Processes that are killed again and again, and long runs of traffic.
+  'test/faults/{order,once-on-the-whole-way,handler-processes,wrong-clock,end-of-time,failover*}.*',
+  'test/faults/killed-{consumer,maintain,on-failed}.*',
+  'test/shared/host/host.*',
+  // Whole apps that are synthesised, bundled or started.
+  'test/**/*.stack.test.ts',
+  'test/infra/{app,stacks/*}.*',
+  'test/local/{run.pg,demo/*}.test.ts',
+  'test/docs/{guides,recipes}.*',
+  'test/releases/{database,stacks,wire}.*.test.ts',
+  // One process for each command of the command line.
+  'test/cli/main.db.*',
+  'test/shared/engines/postgres/driver/*.{search-path,languages}.*',
+  // Large tables.
+  'test/**/{growth,*.plans,*.legacy}.pg.test.ts',
+  'test/**/*.hostile-sender.*',
+  // Many generated cases.
+  'test/simulation/seeds.*',
+  'test/shared/{engines.models,transaction/nesting.orms}.*',
+  // Waits for time limits to pass.
+  'test/shared/lambda/functions.silence.*',
+  'test/shared/store-suite/memory/faults.*',
+  'test/support/sqlserver-first-run.*',
+];
+
+export const slowFiles: readonly string[] = globSync(SLOW);
+
+const NEEDS = ['tools', 'cdk', 'pg', 'db', 'stack'] as const;
 
 /** The word before `.test.ts`, if it is one of these. A file without one is a pure unit test. */
 export function needsOf(file: string): (typeof NEEDS)[number] | undefined {
@@ -27,7 +56,9 @@ const env = {
 const patience = { testTimeout: 60_000, hookTimeout: 120_000, expect: { poll: { timeout: 20_000 } } };
 
 const common = { env, ...patience, setupFiles: ['test/support/quiet.ts'], pool: 'forks' };
+const onPostgres = { ...common, provide: { engine: 'postgres' } } as const;
 const BUNDLES = 'test/support/global-bundles.ts';
+const SERVER = 'test/support/global-postgres.ts';
 
 /** Sorts files into projects. A project's server and bundles are only made if one of its files runs. */
 export function projectsOf(files: readonly string[]): Project[] {
@@ -35,7 +66,7 @@ export function projectsOf(files: readonly string[]): Project[] {
     files.filter((file) => wanted.includes(needsOf(file)));
   return [
     { test: { name: 'unit', ...common, include: needing(undefined) } },
-    { test: { name: 'tools', ...common, include: needing('tools'), globalSetup: [BUNDLES] } },
+    { test: { name: 'tools', ...common, include: needing('tools') } },
     {
       // Loading and warming up the CDK takes longer than most of these files run, so they share their processes.
       test: {
@@ -48,15 +79,8 @@ export function projectsOf(files: readonly string[]): Project[] {
         unstubEnvs: true,
       },
     },
-    {
-      test: {
-        name: 'postgres',
-        ...common,
-        provide: { engine: 'postgres' },
-        include: needing('pg', 'db'),
-        globalSetup: [BUNDLES, 'test/support/global-postgres.ts'],
-      },
-    },
+    { test: { name: 'postgres', ...onPostgres, include: needing('pg', 'db'), globalSetup: [SERVER] } },
+    { test: { name: 'stack', ...onPostgres, include: needing('stack'), globalSetup: [SERVER, BUNDLES] } },
   ];
 }
 

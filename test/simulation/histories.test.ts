@@ -1,17 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { failuresOf, scenarioOf } from './explore.ts';
 import { type Scenario, simulate } from './simulate.ts';
-
-const SEEDS = 50;
 
 const folder = join(import.meta.dirname, 'histories');
 const historyOf = (name: string): Scenario => JSON.parse(readFileSync(join(folder, `${name}.json`), 'utf8'));
-
-it.each(Array.from({ length: SEEDS }, (_, seed) => seed))('seed %i keeps every promise', async (seed) => {
-  expect(await failuresOf(scenarioOf(seed)), `npm run simulate -- --seed ${seed} --shrink`).toEqual([]);
-});
 
 it('a scenario replays exactly, and another chance gives another history', async () => {
   const scenario = historyOf('a-hanging-service-costs-no-attempt');
