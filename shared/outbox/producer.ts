@@ -125,7 +125,7 @@ export function createOutbox<Tx, Messages extends Catalogue = Catalogue>(
   }
 
   async function wake(): Promise<void> {
-    if (options.wake) await tryToWake('the relay', options.wake, telemetry.logger);
+    if (options.wake !== undefined) await tryToWake('the relay', options.wake, telemetry);
   }
 
   return { add, cancel, wake } as unknown as FullOutbox<Tx, Messages>;

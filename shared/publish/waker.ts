@@ -1,7 +1,7 @@
 import { Deadline } from '../core/deadline.ts';
 import { defaults } from '../core/defaults.ts';
 import { errorText } from '../core/error-text.ts';
-import { type Logger, silent } from '../core/telemetry.ts';
+import { type Logger, silent, type Telemetry } from '../core/telemetry.ts';
 import { waitBriefly } from '../core/time-limit.ts';
 import { parseObject } from '../message/envelope/json.ts';
 
@@ -152,9 +152,9 @@ function isCount(value: unknown): value is number {
 }
 
 /** The `wake()` of an outbox or inbox. `send` may be the application's own, so this waits only briefly, and never rejects. */
-export async function tryToWake(whom: string, send: () => Promise<void>, logger: Logger): Promise<void> {
+export async function tryToWake(whom: string, send: () => Promise<void>, telemetry: Telemetry): Promise<void> {
   const sent = (async () => await send())().catch((error: unknown) => {
-    logger.warn(`Could not wake ${whom}. The next sweep will pick up the messages`, {
+    telemetry.logger.warn(`Could not wake ${whom}. The next sweep will pick up the messages`, {
       reason: errorText(error),
     });
   });

@@ -98,7 +98,7 @@ export function createInbox<Tx, Messages extends Catalogue>(
   const add = (tx: Tx, given: NewInboxMessage) => addToInbox((rows) => insert(tx, rows), given, adding);
   return {
     add: add as Inbox<Tx, Messages>['add'],
-    wake: (...messageTypes) => tryToWake('the handlers', () => wake(messageTypes), telemetry.logger),
+    wake: (...messageTypes) => tryToWake('the handlers', () => wake(messageTypes), telemetry),
   };
 }
 

@@ -48,8 +48,9 @@ export class JobRunner<Payload, Tx> {
   /** Resolves to true if all of the job has committed. Other outcomes are queued in the settler. */
   async finish(): Promise<boolean> {
     for (let part = this.#parts.shift(); part; part = this.#parts.shift()) {
-      if (this.#stopped() || !this.#hasTime()) {
-        this.#giveBack([part, ...this.#parts].flat());
+      const stopped = this.#stopped();
+      if (stopped || !this.#hasTime()) {
+        this.#giveBack([part, ...this.#parts].flat(), stopped);
         return false;
       }
       const end = await this.#attempt(part);
@@ -107,8 +108,8 @@ export class JobRunner<Payload, Tx> {
   }
 
   /** If time ran out during the halving, the same batch would fail again. So its messages come back one by one. */
-  #giveBack(messages: readonly ClaimedInboxMessage[]): void {
-    if (this.#stopped() || this.#unexplained === undefined) this.#lane.settler.release(messages);
+  #giveBack(messages: readonly ClaimedInboxMessage[], stopped: boolean): void {
+    if (stopped || this.#unexplained === undefined) this.#lane.settler.release(messages);
     else this.#separate(messages, this.#unexplained);
   }
 
