@@ -9,7 +9,7 @@ import { checkStoredForm } from './schema.ts';
 /** What `add` returns for a list: one result per message, in the same order. */
 export type AddResults<List extends readonly unknown[]> = { -readonly [Index in keyof List]: AddResult };
 
-/** Without the two fields, the compiler would compare a misspelt type with only the first type of a catalogue. */
+/** The two `never` fields make the compiler compare a misspelt type with every type of a catalogue, not just the first. */
 type ListOf<Message> = readonly Message[] &
   (NewMessage extends Message ? unknown : { readonly messageType?: never; readonly payload?: never });
 
@@ -31,16 +31,16 @@ export interface Add<Before extends unknown[], Message> {
 
 type Row = Pick<OutboxRow, 'messageType' | 'payload' | 'headers'>;
 
-/** What a box brings to the pipeline, in the order of use. */
+/** The steps that the outbox or the inbox supplies, in order. */
 export interface AddSteps<Given, BoxRow extends Row> {
   readonly messages: Catalogue | undefined;
-  /** Validates a message against its definition, and fills in what that gives. */
+  /** Validates a message against its definition, and fills in the definition's values. */
   complete(catalogue: Catalogue, message: Given): Promise<Given>;
   /** Checks and serialises a message. Throws `MessageRefused`. */
   toRow(message: Given): BoxRow;
   /** What a row counts towards the byte limit of one add. */
   bytesOf(row: BoxRow): number;
-  /** Checks what no row shows by itself. */
+  /** Checks the rules that involve several rows. */
   checkTogether?(rows: readonly BoxRow[]): void;
   /** Writes rows in one round trip, and returns a result for each. */
   insert(rows: readonly BoxRow[]): Promise<readonly AddResult[]>;

@@ -152,7 +152,11 @@ function isCount(value: unknown): value is number {
 }
 
 /** The `wake()` of an outbox or inbox. `send` may be the application's own, so this waits only briefly, and never rejects. */
-export async function tryToWake(whom: string, send: () => Promise<void>, telemetry: Telemetry): Promise<void> {
+export async function tryToWake(
+  whom: string,
+  send: () => Promise<void>,
+  telemetry: Telemetry,
+): Promise<void> {
   const sent = (async () => await send())().catch((error: unknown) => {
     telemetry.logger.warn(`Could not wake ${whom}. The next sweep will pick up the messages`, {
       reason: errorText(error),

@@ -101,7 +101,7 @@ export async function transact<Tx, T>(
  *
  * Two timers run in every state. The first aborts the work's signal shortly before the limit. The second, at the limit,
  * closes the connection and moves to `cut`. Shutdown brings both forward to the end of the drain time, and a
- * lost lease to now.
+ * lost lease to now, unless the commit is under way.
  *
  * A commit without an answer may have happened. It is reported as a failure, which is safe: the write that records the
  * failure is fenced, and changes nothing if the message is already Processed.
@@ -172,14 +172,17 @@ class Attempt<Tx, T> {
     this.#enter('working');
     this.#refused = mayStart !== undefined && !(await mayStart());
     if (this.#refused) throw new Error(NO_START);
-    // The time may have run out meanwhile.
-    this.#enter('working');
+    this.#throwIfCut();
     return this.#transaction;
   }
 
   #enter(state: 'connecting' | 'working' | 'committing'): void {
-    if (this.#state === 'cut') throw new Error(TIME_UP);
+    this.#throwIfCut();
     this.#state = state;
+  }
+
+  #throwIfCut(): void {
+    if (this.#state === 'cut') throw new Error(TIME_UP);
   }
 
   async #fail(error: unknown): Promise<AttemptEnd<never>> {
@@ -227,7 +230,7 @@ class Attempt<Tx, T> {
   }
 }
 
-/** The error of work that was asked to stop is usually just the abort. Only `Unavailable` is kept: a service hangs. */
+/** Ignores what the work threw after it was asked to stop, except `Unavailable`, which means that a service hung. */
 function whyCut(
   { fullTime, limitMs, signal, leaseLost }: AttemptOptions<unknown>,
   thrown: AttemptFailure | undefined,

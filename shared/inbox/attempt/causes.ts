@@ -8,10 +8,10 @@ import type { FailureKind } from '../../core/failure.ts';
  * | `trade slot`    | no              | the slot closes, and they run in another one                       |
  * | `end run`       | no              | they are released, and nothing more starts                         |
  * | `release`       | no              | they are due again at once                                         |
- * | `separate`      | no              | they are due again at once, and each then runs by itself           |
- * | `halve`         | no              | each half runs by itself, until the bad message fails alone        |
+ * | `separate`      | no              | they are due again at once, each in its own transaction            |
+ * | `halve`         | no              | each half gets its own transaction, until the bad one is found     |
  * | `hold`          | no              | their whole type waits                                             |
- * | `report outage` | if others pass  | their type is unavailable until a probe passes                     |
+ * | `report outage` | if to blame     | their type is unavailable until a probe passes                     |
  * | `retry`         | yes             | they wait for their next attempt, or are Failed if it was the last |
  * | `fail`          | yes             | they are Failed at once                                            |
  */
@@ -43,7 +43,7 @@ export const CAUSES = {
   'database down': { kind: 'unavailable', alone: 'end run', inBatch: 'end run', cut: false },
   /** The lease or the reserved start was gone before the handler was called. */
   'not started': { kind: 'interrupted', alone: 'release', inBatch: 'release', cut: false },
-  /** The process is shutting down, and the drain time is over. */
+  /** The process is shutting down or cannot renew its leases, and the drain time is over. */
   shutdown: { kind: 'interrupted', alone: 'release', inBatch: 'release', cut: true },
   /** The handler started too late to have its full time, or a renewal found its lease gone. */
   'cut short': { kind: 'interrupted', alone: 'release', inBatch: 'separate', cut: true },
@@ -55,7 +55,7 @@ export const CAUSES = {
   'service down': { kind: 'failed', alone: 'report outage', inBatch: 'halve', cut: false },
   /** It threw `Throttled`. */
   throttled: { kind: 'failed', alone: 'hold', inBatch: 'hold', cut: false },
-  /** The database undid the transaction through no fault of the message. `transact` reruns it before it gives up. */
+  /** A deadlock, a serialization failure or a stale prepared statement. `transact` reruns it before it gives up. */
   deadlock: { kind: 'failed', alone: 'retry', inBatch: 'halve', cut: false },
   /** It threw `RetryAfter` or any other error, or the commit failed. */
   error: { kind: 'failed', alone: 'retry', inBatch: 'halve', cut: false },
@@ -78,13 +78,14 @@ export interface AttemptFailure {
 }
 
 /**
- * A message that was halved out of a batch still counts as part of it, because the batch has used some of its time.
- * Only when there is nothing left to halve does it take the blame alone.
+ * Halving goes on until one message is left, and that one gets the move for `alone`. But if it is cut off, it is still
+ * separated, because its batch has used part of its time.
  *
  * @param attempted how many messages the attempt had
  * @param packed how many the job had before it was halved
  */
 export function moveAfter(cause: Cause, attempted: number, packed: number): Move {
   const { alone, inBatch } = CAUSES[cause];
-  return (inBatch === 'halve' ? attempted : packed) > 1 ? inBatch : alone;
+  if (packed === 1 || (inBatch === 'halve' && attempted === 1)) return alone;
+  return inBatch;
 }

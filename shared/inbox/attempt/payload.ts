@@ -80,7 +80,7 @@ function changedIn(output: unknown, large: readonly LargeNumber[]): LargeNumber[
     values.add(member.value);
     atPath.set(pathOf(member), member.value);
   }
-  // A schema may move a field, so any value counts, unless the payload itself has it.
+  // A schema may move a field, so look for a rounded value everywhere. Skip the values that the payload already had.
   for (const { digits, value, rounded } of large) {
     if (!rounded) values.delete(value);
     if (isInteger(digits)) values.delete(BigInt(digits));

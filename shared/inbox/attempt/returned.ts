@@ -4,14 +4,14 @@ import { WrongReturn } from '../../core/errors.ts';
 /** Values that signal a failure. Returning one would count as success. */
 type ToBeThrown = Error | { readonly batchItemFailures: unknown };
 
-/** Makes a handler that returns an error or an SQS batch response fail to compile. Any other return value is ignored. */
+/** Makes a handler that returns an error or an SQS batch response fail to compile. */
 export type ThrowsFailures<Returned> = 0 extends 1 & Awaited<Returned>
   ? unknown // any
   : [Extract<Awaited<Returned>, ToBeThrown>] extends [never]
     ? unknown
     : { readonly 'throw this value: return values are ignored': never };
 
-/** The same check at run time, where types cannot see. Without it the message would be marked Processed. */
+/** Refuses those at run time, and also generators and HTTP errors. Otherwise the message would be marked Processed. */
 export function refuseWrongReturn(returned: unknown): void {
   if (typeof returned !== 'object' || returned === null) return;
   if (returned instanceof Error) {

@@ -5,7 +5,7 @@ import type { HandleSettings } from './options.ts';
 
 /** If the function dies, every claimed message loses an attempt and waits out its lease. So claim little. */
 const START_WITHIN_MS = 10_000;
-/** The fastest messages end first and make the type look quick. So a claim takes at most this many per transaction seen. */
+/** Fast messages end first, so an early average is too low. Claim at most this many jobs per transaction that has ended. */
 const GROWTH = 4;
 /** Batches are claimed ahead only if they would start within this time. */
 const QUICK_MS = 1_000;
@@ -25,7 +25,7 @@ export function claimSize({ batchSize, batched, onLeaseLost, rate }: Policy, cap
   const { free, size } = capacity.slots;
   // Under `fail`, a death fails every claimed message, so claim only what starts immediately.
   if (onLeaseLost === 'fail') return Math.min(batchSize, free);
-  // No other worker can use a start that we have reserved, so reserve for a second or a quarter of the window at most.
+  // Other workers cannot use the starts that we reserve. So reserve for a quarter of the window, and a second at most.
   const jobs = startable(capacity, rate ? Math.min(1, rate.perSeconds / 4) * 1000 : START_WITHIN_MS);
   // Quick batches are claimed for the busy slots too, so that those find their next ones ready.
   if (batched) return batchSize * Math.max(free, Math.min(size, jobs));

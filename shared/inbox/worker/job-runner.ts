@@ -32,7 +32,7 @@ export class JobRunner<Payload, Tx> {
   readonly #size: number;
   /** What is still to run, in order. */
   #parts: Job[];
-  /** Why the batch failed, until a message has taken the blame. */
+  /** Why the batch was halved. It is cleared once a part has ended without a commit. */
   #unexplained: string | undefined;
   #allCommitted = true;
 

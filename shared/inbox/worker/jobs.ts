@@ -2,7 +2,7 @@ import { hopsOf } from '../../message/hops.ts';
 import { keyOf, needsOwnTransaction } from '../store/keys.ts';
 import type { ClaimedInboxMessage } from '../store/store.ts';
 
-/** The messages of one transaction, in order. Never empty. */
+/** Messages that are meant for one transaction, in order. Never empty. */
 export type Job = readonly [ClaimedInboxMessage, ...ClaimedInboxMessage[]];
 
 /**
@@ -26,7 +26,7 @@ export function pack(messages: readonly ClaimedInboxMessage[], size: number): Jo
   return [...single, ...shared.filter(isJob)];
 }
 
-/** Messages with fewer hops may share a transaction. So sharing can raise a chain's count by this much at most. */
+/** Messages below this hop count can share a transaction, and so inherit each other's count. */
 const SHARED_HOPS = 16;
 
 /**

@@ -80,7 +80,7 @@ export class LaneRunner<Payload, Tx> {
   async claim(): Promise<void> {
     const { keepLeased, deadline, leaseMs, marginMs, telemetry, messageType } = this.#settings;
     const asked = instant();
-    // The database starts the lease later than this, so ours ends first.
+    // Our deadline starts before the database's lease does, so it ends first.
     const lease = keepLeased ? deadline : Deadline.in(leaseMs - marginMs);
     const { outages } = this.#state.watch;
     const { busy } = this.#run;
@@ -88,7 +88,7 @@ export class LaneRunner<Payload, Tx> {
       const claim = await this.#take(lease);
       if (claim && claim.messages.length > 0) void this.#handle({ ...claim, outages }, lease, asked);
     } catch (error) {
-      // Running messages may hold every connection that the database has room for.
+      // Running messages may hold all the connections there are, so a failed claim does not end a busy run.
       if (busy) telemetry.logger.warn('A claim failed', { messageType, reason: errorText(error) });
       else this.#run.breakOff(error);
       this.#state.supply.claimFailed();

@@ -26,8 +26,8 @@ export interface HandlingPolicy extends ClassifyOptions {
   /** Messages handled at once, each in its own transaction. The pool has one more connection. @default 4 */
   readonly parallelism?: number | undefined;
   /**
-   * Retries after the first attempt. A message that lost its lease always gets one more try, alone, because another
-   * message may have killed the function. @default the row's own value, which ingest sets to 5
+   * Retries after the first attempt. A message that lost its lease gets one more try, alone, because another message
+   * may have killed the function. `onLeaseLost` can turn that off. @default the row's own value, which ingest sets to 5
    */
   readonly maxRetries?: number | undefined;
   /** The waits between attempts. @default 5 s, doubling up to 5 min */

@@ -8,7 +8,7 @@ interface WatchOptions extends InboxLane {
 }
 
 /**
- * Tells an outage of a service that a handler calls from a message that the service cannot take.
+ * Decides whether `Unavailable` means that a service is down, or that it cannot take one message.
  *
  * `Unavailable` refunds the attempt and makes the type unavailable. Claims then return nothing but a single probe
  * message, at growing intervals. Any outcome of a probe other than `Unavailable` makes the type available again.
@@ -42,8 +42,8 @@ export class OutageWatch {
   }
 
   /**
-   * Call it with every claim. A row records that its message got `Unavailable`, but not when. Only the first claim after
-   * a probe can tell: nothing else was claimed during the outage, so it happened before that probe.
+   * Call it with every claim. A row does not record when it got `Unavailable`. For the first claim after a probe, the
+   * probe's time will do, because nothing else ran during the outage.
    */
   noteClaim({ messages, probe }: ClaimResult): void {
     for (const { rowId, wasUnavailable } of messages)

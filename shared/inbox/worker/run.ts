@@ -68,8 +68,8 @@ export class Run {
   }
 
   /**
-   * Call it with the time that is left after each claim. Before the claim would be too early: a slow claim would then
-   * excuse every timeout, and a hanging handler would never fail. Time spent waiting for a rate does excuse one.
+   * Records the most time that a handler gets. Call it after each claim: measured before, a slow claim would make every
+   * timeout look `cut short`, and a hanging handler would never fail. The time after a wait for the rate is not recorded.
    */
   noteTimeLeft(leftMs: number): void {
     if (this.tally.counts.claimed === 0 && !this.#limited) this.#fullMs = leftMs;

@@ -24,7 +24,7 @@ export interface SettlerOptions extends FailurePolicy {
 
 type Outcome = FailedHandling | { readonly message: ClaimedInboxMessage; readonly reason?: undefined };
 
-/** Each retry first waits until the database answers. A write that fails this often all the same will never succeed. */
+/** Give up after this many tries. The database has answered before each retry, so the fault is not an outage. */
 const TRIES = 3;
 const POLL_MS = 500;
 const MAX_REACH_MS = 30_000;

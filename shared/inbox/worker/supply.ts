@@ -13,8 +13,8 @@ export const POLL_MS = defaults.pollSeconds * 1000;
  * |-----------|--------------------------|------------------------------------------------------------|
  * | `due`     | was full, or a wake came | now                                                        |
  * | `short`   | took less than it could  | when one of the type's jobs ends, or at the next poll      |
- * | `empty`   | took nothing             | after a failure or the type's last job, or at the next poll |
- * | `at rate` | had to wait for the rate | when a start is free, which is soon enough to wait for     |
+ * | `empty`   | took nothing             | after a failure or the type's last job, or at a poll       |
+ * | `at rate` | had to wait for the rate | when the rate allows the next start                        |
  */
 export class Supply {
   readonly #run: Pick<Run, 'busy' | 'changed'>;
