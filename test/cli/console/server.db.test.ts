@@ -143,7 +143,7 @@ describe('the server', () => {
     'tsconfig.json',
     'server.ts',
     '../server.ts',
-    '../../../package.json',
+    '../../package.json',
     '%2e%2e/server.ts',
     '..%2fserver.ts',
     '..\\server.ts',
