@@ -1,10 +1,13 @@
 import { TransactionError } from '../core/errors.ts';
 import type { Transaction } from './transaction.ts';
 
+const JOINED_FAILED =
+  "A call of withTransaction with nested: 'join' threw an error, and its writes cannot be undone alone. Let that error through";
+
 const ignore = () => undefined;
 
 const STILL_RUNNING =
-  'A statement was still running when the handler returned. Await every statement and every call to outbox.add';
+  'A statement was still running when the handler returned. Await every statement and every call to outbox.add or withTransaction';
 
 /**
  * The application's access to a transaction that Relaybox begins and ends. `tx` and `outbox` both go through it.
@@ -19,6 +22,7 @@ export class TransactionScope<Tx> {
   #last: Promise<unknown> = Promise.resolve();
   #closed: string | undefined;
   #problem: string | undefined;
+  #joinedFailed: string | undefined;
   #waiting = 0;
   #current: Transaction<Tx> | undefined;
 
@@ -72,6 +76,20 @@ export class TransactionScope<Tx> {
     return tracked;
   }
 
+  /**
+   * Runs work that is part of the transaction, and is pending like a statement. If it throws, the commit is refused.
+   * Statements still run, or an ORM's ROLLBACK would fail and hide the error.
+   */
+  join<T>(work: () => Promise<T>): Promise<T> {
+    this.assertOpen();
+    return this.track(
+      work().catch((error: unknown) => {
+        this.#joinedFailed = JOINED_FAILED;
+        throw error;
+      }),
+    );
+  }
+
   /** Refuses further statements, and the commit. Catching the returned error does not change that. */
   fail(problem: string): TransactionError {
     this.#problem ??= problem;
@@ -86,7 +104,8 @@ export class TransactionScope<Tx> {
   async finish(): Promise<TransactionError | undefined> {
     const running = this.pending > 0 ? STILL_RUNNING : undefined;
     if (!running && this.#waiting > 0) await this.#queue(async () => undefined);
-    const problem = this.#problem ?? running ?? (this.pending > 0 ? STILL_RUNNING : this.unfinished);
+    const unfinished = running ?? (this.pending > 0 ? STILL_RUNNING : this.unfinished);
+    const problem = this.#problem ?? this.#joinedFailed ?? unfinished;
     this.close('the handler has returned');
     return problem === undefined ? undefined : notCommitted(problem);
   }

@@ -9,7 +9,6 @@ import type { Message } from '../../message/message.ts';
 import { type Waker, wakeTypes } from '../../publish/waker.ts';
 import { once, parallelismOf, sharedConnections } from '../runtime/connections.ts';
 import type { InboxConnections, InboxConnector } from '../runtime/engine.ts';
-import { harnessOf } from '../runtime/harness.ts';
 import { type Invocation, type InvocationContext, invocation, startOnce } from '../runtime/invocation.ts';
 import { countZeros } from '../runtime/telemetry.ts';
 import { inboxWakers, relayWaker } from '../runtime/wake.ts';
@@ -102,7 +101,7 @@ export function handlerFunction<Tx>(
     invocation(context, async (running) => {
       const trigger = readTrigger(event, name);
       const started = start(context);
-      harnessOf(context)?.identify?.({
+      running.harness?.identify?.({
         kind: 'inboxHandler',
         consumer: started.consumer,
         messageTypes: types.map(({ messageType }) => messageType),
@@ -152,7 +151,7 @@ function ownWaker<Tx>({ settings, types }: Started<Tx>, { telemetry }: Invocatio
 
 function bindTypes<Tx>(
   { engine, types, settings, connections, consumer, parallelism }: Started<Tx>,
-  { deadline, signal, telemetry, onHost }: Invocation,
+  { deadline, signal, telemetry, onHost, harness }: Invocation,
   wake: (types: readonly string[]) => Promise<void>,
 ): HandleOptions<unknown, Tx>[] {
   const relay = relayWaker(settings, telemetry.logger);
@@ -175,7 +174,7 @@ function bindTypes<Tx>(
   };
   return types.map(({ onFailed, serializeKeys, ...type }) => {
     const bind = <Input>(handler: BindOptions<Input, Tx>['handler']) =>
-      boundHandler({ ...binding, serializeKeys, messages: type.messages, handler });
+      boundHandler({ ...binding, settings, harness, serializeKeys, messages: type.messages, handler });
     return {
       ...type,
       ...shared,

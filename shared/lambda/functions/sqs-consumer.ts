@@ -11,7 +11,6 @@ import { catalogue } from '../../message/schema.ts';
 import { once, parallelismOf, sharedConnections } from '../runtime/connections.ts';
 import type { InboxConnector } from '../runtime/engine.ts';
 import { recordsOf } from '../runtime/event.ts';
-import { harnessOf } from '../runtime/harness.ts';
 import { type InvocationContext, invocation, startOnce } from '../runtime/invocation.ts';
 import { inboxWakers, relayWaker } from '../runtime/wake.ts';
 import type { Settings } from '../settings/environment.ts';
@@ -92,10 +91,9 @@ export function sqsConsumerFor<Tx>(
     });
 
     return (event, context) =>
-      invocation(context, async ({ deadline, signal, telemetry }) => {
+      invocation(context, async ({ deadline, signal, telemetry, harness }) => {
         const records = recordsOf(event, 'sqsConsumer', 'records from an SQS queue', telemetry);
         const { settings, connections, parallelism, consumer, checked } = start(context);
-        const harness = harnessOf(context);
         harness?.identify?.({ kind: 'sqsConsumer', consumer, messageTypes: options.messageTypes });
         const relay = relayWaker(settings, telemetry.logger);
         const outage = await outageAtStart(checked);
@@ -106,6 +104,8 @@ export function sqsConsumerFor<Tx>(
           handler: boundHandler({
             engine,
             connections,
+            settings,
+            harness,
             telemetry,
             wake,
             wakers: inboxWakers(settings, telemetry.logger),

@@ -13,8 +13,8 @@ import { onLeaving } from '../transaction/early-response.ts';
 import {
   type ManagedOptions,
   type ManagedTransaction,
+  ManagedTransactions,
   managedRules,
-  managedTransactions,
   type TransactionTools,
 } from '../transaction/managed.ts';
 
@@ -73,13 +73,14 @@ export function transactionalFor<Tx>(
     const rollbackOn = options.rollbackOn ?? isErrorResponse;
     const marginMs = (options.timeoutEarlyInMillis ?? 5) + TIMER_MS;
     const transactions = new WeakMap<object, ManagedTransaction<Tx>>();
-    const open = managedTransactions(engine);
+    const managed = new ManagedTransactions(engine);
 
     return {
       name: 'relaybox/transactional',
 
       before(request) {
-        const transaction = open(options, request.context, eventTraceparent(request.event));
+        const call = managed.resolve(options, request.context);
+        const transaction = managed.open({ ...call, traceparent: eventTraceparent(request.event) });
         transactions.set(request, transaction);
         onLeaving(request, () =>
           transaction.abandon('another middleware responded early, or its onError hook threw'),

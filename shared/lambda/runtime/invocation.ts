@@ -2,7 +2,7 @@ import { Deadline } from '../../core/deadline.ts';
 import { untilDeadline } from '../../core/time-limit.ts';
 import { readSettings, type Settings } from '../settings/environment.ts';
 import { withOwnPools } from './connections.ts';
-import { harnessOf } from './harness.ts';
+import { type Harness, harnessOf } from './harness.ts';
 import { untilShutdown } from './shutdown.ts';
 import { type InvocationIdentity, type InvocationTelemetry, lambdaTelemetry } from './telemetry.ts';
 
@@ -22,6 +22,8 @@ export interface Invocation {
   readonly telemetry: InvocationTelemetry;
   /** True in a long-lived process, outside Lambda. */
   readonly onHost: boolean;
+  /** Set in a test that uses `relaybox/testing`. */
+  readonly harness: Harness | undefined;
 }
 
 /** Runs one invocation and writes its metrics, however it ends. */
@@ -40,6 +42,7 @@ export async function invocation<Result>(
             signal: AbortSignal.any([shutdown, closed]),
             telemetry,
             onHost: context?.shutdown !== undefined,
+            harness: harnessOf(context),
           }),
         ),
       ),

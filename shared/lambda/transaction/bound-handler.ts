@@ -1,13 +1,15 @@
 import { ConfigurationError } from '../../core/errors.ts';
-import type { Logger, Telemetry } from '../../core/telemetry.ts';
+import type { Logger } from '../../core/telemetry.ts';
 import type { Callback } from '../../inbox/attempt/call.ts';
 import type { ThrowsFailures } from '../../inbox/attempt/returned.ts';
 import type { Catalogue, MessageOf } from '../../message/catalogue.ts';
 import type { Message } from '../../message/message.ts';
 import { TransactionScope } from '../../transaction/scope.ts';
 import type { EngineConnections, InboxConnections, InboxConnector } from '../runtime/engine.ts';
-import { type BoundInbox, bindBoxes, bindInbox, type InboxBinding } from './bound-boxes.ts';
+import { type BoundInbox, bindInbox, type InboxBinding } from './bound-boxes.ts';
 import type { BoundOutbox, FullBoundOutbox } from './bound-outbox.ts';
+import { Joinable, type Origin } from './joinable.ts';
+import { inside } from './surrounding.ts';
 
 /** What a handler gets besides its message. */
 export interface HandlerTools<Tx, Outbox> {
@@ -54,12 +56,9 @@ export type GivenHandler<
 ) => Returned) &
   ThrowsFailures<Returned>;
 
-export interface BindOptions<Input, Tx> extends InboxBinding {
+export interface BindOptions<Input, Tx> extends InboxBinding, Omit<Origin, 'engine'> {
   readonly engine: InboxConnector<Tx>;
   readonly connections: EngineConnections<Tx> | InboxConnections<Tx>;
-  readonly telemetry: Telemetry;
-  /** Wakes the relay after a commit that added messages. */
-  readonly wake: () => Promise<void>;
   /** Whether its messages take a lock per partition key. */
   readonly serializeKeys: boolean | undefined;
   readonly messages?: Catalogue | undefined;
@@ -78,7 +77,7 @@ const noOutbox = (): FullBoundOutbox => ({ add: refuse, cancel: refuse });
 
 /** The handler as the inbox calls it: with the driver's transaction guarded, and both boxes bound to it. */
 export function boundHandler<Input, Tx>(options: BindOptions<Input, Tx>): Callback<Input, Tx> {
-  const { engine, connections, handler, ...producing } = options;
+  const { engine, connections, handler, settings, harness, ...producing } = options;
   const { lazy } = engine;
   // Your own store hands over its `tx` as it is, and has no outbox that Relaybox could write to.
   if (!lazy || !('producer' in connections)) {
@@ -88,13 +87,14 @@ export function boundHandler<Input, Tx>(options: BindOptions<Input, Tx>): Callba
       return handler(input, { tx: transaction.tx, outbox: noOutbox(), signal, logger, inbox });
     };
   }
+  const origin = { ...producing, engine: engine.name, settings, harness };
   return async (input, { transaction, signal, logger, afterCommit }) => {
     const scope = new TransactionScope(() => transaction);
-    const { tx, nesting } = lazy(scope);
-    const { outbox, inbox, committed } = bindBoxes({ scope, nesting }, connections, producing);
-    afterCommit(committed);
+    const joinable = new Joinable(lazy, scope, origin);
+    const tools = joinable.tools(connections, producing);
+    afterCommit(() => joinable.committed());
     try {
-      const returned = await handler(input, { tx, outbox, signal, logger, inbox });
+      const returned = await inside(joinable, () => handler(input, { ...tools, signal, logger }));
       const incomplete = await scope.finish();
       if (incomplete) throw incomplete;
       return returned;

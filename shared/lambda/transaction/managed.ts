@@ -1,19 +1,22 @@
 /** The transaction of a producer: what `withTransaction` and `transactional` both run on. */
 import type { Deadline } from '../../core/deadline.ts';
 import { callable, flag } from '../../core/input.ts';
+import type { Logger } from '../../core/telemetry.ts';
 import { untilDeadline } from '../../core/time-limit.ts';
 import type { Catalogue } from '../../message/catalogue.ts';
 import { catalogue } from '../../message/schema.ts';
 import { TIMED_OUT, UnitOfWork } from '../../transaction/unit-of-work.ts';
 import { sharedConnections } from '../runtime/connections.ts';
-import type { Engine } from '../runtime/engine.ts';
-import { harnessOf } from '../runtime/harness.ts';
+import type { Engine, EngineConnections } from '../runtime/engine.ts';
+import { HARNESS, harnessOf } from '../runtime/harness.ts';
 import { deadlineOf, type InvocationContext } from '../runtime/invocation.ts';
 import { lambdaTelemetry } from '../runtime/telemetry.ts';
 import { inboxWakers, relayWaker } from '../runtime/wake.ts';
 import { readSettings, type Settings } from '../settings/environment.ts';
 import { common } from '../settings/options.ts';
-import { type BoundBoxes, bindBoxes } from './bound-boxes.ts';
+import type { BoundBoxes } from './bound-boxes.ts';
+import { Joinable, type Origin } from './joinable.ts';
+import { surrounding } from './surrounding.ts';
 
 /** What your code gets from `withTransaction` or `transactional`. */
 export interface TransactionTools<Tx, Messages extends Catalogue = Catalogue> extends BoundBoxes<Messages> {
@@ -47,56 +50,55 @@ export const managedRules = {
 
 export interface ManagedTransaction<Tx> extends Pick<UnitOfWork<Tx>, 'rollback' | 'abandon'> {
   readonly tools: TransactionTools<Tx>;
+  readonly joinable: Joinable<Tx>;
   readonly deadline: Deadline;
   /** Commits, then wakes and writes the metrics. Rejects unless all of the work is known to be committed. */
   commit(): Promise<void>;
 }
 
-type Open<Tx> = (
-  options: ManagedOptions,
-  context: InvocationContext | undefined,
-  traceparent?: string,
-) => ManagedTransaction<Tx>;
+/** A call's options, with the settings that follow from them. */
+export interface Resolved extends Omit<ManagedOptions, 'settings'>, Pick<Origin, 'settings' | 'harness'> {
+  readonly context: InvocationContext | undefined;
+  readonly traceparent?: string | undefined;
+}
 
-/** Returns a function that opens transactions. It reads the environment at its first call. */
-export function managedTransactions<Tx>(engine: Engine<Tx>): Open<Tx> {
-  const open = new Set<UnitOfWork<Tx>>();
-  let environment: Settings | undefined;
-  const fromEnvironment = () => {
-    environment ??= readSettings();
-    return environment;
-  };
+/** The transactions of one engine. It reads the environment when a call first needs it. */
+export class ManagedTransactions<Tx> {
+  readonly #engine: Engine<Tx>;
+  readonly #open = new Set<UnitOfWork<Tx>>();
+  #environment: Settings | undefined;
 
-  return (options, context, traceparent) => {
-    const settings = harnessOf(context)?.settings ?? options.settings ?? fromEnvironment();
-    const connections = sharedConnections(engine, settings, { max: options.poolSize ?? poolSize() });
+  constructor(engine: Engine<Tx>) {
+    this.#engine = engine;
+  }
+
+  /** A test's harness replaces the environment for nested calls too, although they have no context. */
+  resolve(options: ManagedOptions, context: InvocationContext | undefined): Resolved {
+    const around = options.settings ? undefined : surrounding(this.#engine.name)[0];
+    const harness = harnessOf(context) ?? around?.origin.harness;
+    const settings = harness?.settings ?? options.settings ?? this.#fromEnvironment();
+    return { ...options, context, harness, settings };
+  }
+
+  open(call: Resolved): ManagedTransaction<Tx> {
+    const { settings, harness, context } = call;
+    const open = this.#open;
+    const connections = this.#connections(call);
     abandonLate(open);
     const deadline = deadlineOf(context);
     const unit = new UnitOfWork(deadline, (limits) => connections.begin(limits));
-    const telemetry = lambdaTelemetry(context);
-    // Made before it is needed, because its client takes time to load.
-    const waker = options.wake ? undefined : relayWaker(settings, telemetry.logger);
-    const check = () => untilDeadline(deadline, () => connections.check('producer'));
-    const { tx, nesting } = engine.lazy(unit.scope);
-    const { committed, ...boxes } = bindBoxes(
-      { scope: unit.scope, nesting },
-      { ...connections, check },
-      {
-        telemetry,
-        wake: options.wake ?? (async () => waker?.wake()),
-        wakers: inboxWakers(settings, telemetry.logger),
-        messages: options.messages,
-        serializeKeys: options.serializeKeys,
-        ...(traceparent !== undefined && { traceparent: () => traceparent }),
-      },
-    );
+    const telemetry = lambdaTelemetry(harness ? ({ [HARNESS]: harness } as object) : context);
+    const wake = call.wake ?? wakeOf(settings, telemetry.logger);
+    const origin = { engine: this.#engine.name, settings, harness, telemetry, wake };
+    const joinable = new Joinable(this.#engine.lazy, unit.scope, origin);
     open.add(unit);
     return {
-      tools: { tx, ...boxes },
+      tools: this.#tools(joinable, { ...call, wake }, deadline),
+      joinable,
       deadline,
       async commit() {
         await unit.commit().finally(() => open.delete(unit));
-        await untilDeadline(deadline, committed);
+        await untilDeadline(deadline, () => joinable.committed());
         telemetry.flush();
       },
       rollback: () => unit.rollback().finally(() => open.delete(unit)),
@@ -105,7 +107,50 @@ export function managedTransactions<Tx>(engine: Engine<Tx>): Open<Tx> {
         open.delete(unit);
       },
     };
-  };
+  }
+
+  /** Tools in another's transaction. They share its wake, unless the call has a wake or a wake queue of its own. */
+  join(joinable: Joinable<Tx>, call: Resolved): TransactionTools<Tx> {
+    const { origin } = joinable;
+    const shared = [undefined, origin.settings.wakeQueueUrl].includes(call.settings.wakeQueueUrl);
+    const wake = call.wake ?? (shared ? origin.wake : wakeOf(call.settings, origin.telemetry.logger));
+    return this.#tools(joinable, { ...call, wake }, deadlineOf(call.context));
+  }
+
+  #tools(
+    joinable: Joinable<Tx>,
+    call: Resolved & Pick<Origin, 'wake'>,
+    deadline: Deadline,
+  ): TransactionTools<Tx> {
+    const { settings, wake, messages, serializeKeys, traceparent } = call;
+    const connections = this.#connections(call);
+    const check = () => untilDeadline(deadline, () => connections.check('producer'));
+    return joinable.tools(
+      { ...connections, check },
+      {
+        wake,
+        wakers: inboxWakers(settings, joinable.origin.telemetry.logger),
+        messages,
+        serializeKeys,
+        ...(traceparent !== undefined && { traceparent: () => traceparent }),
+      },
+    );
+  }
+
+  #connections(call: Resolved): EngineConnections<Tx> {
+    return sharedConnections(this.#engine, call.settings, { max: call.poolSize ?? poolSize() });
+  }
+
+  #fromEnvironment(): Settings {
+    this.#environment ??= readSettings();
+    return this.#environment;
+  }
+}
+
+/** The waker is made before it is needed, because its client takes time to load. */
+function wakeOf(settings: Settings, logger: Logger): () => Promise<void> {
+  const waker = relayWaker(settings, logger);
+  return async () => waker?.wake();
 }
 
 /** Ends transactions that earlier invocations left open past their deadline. */

@@ -1,0 +1,61 @@
+import type { Telemetry } from '../../core/telemetry.ts';
+import type { Nesting } from '../../transaction/nesting.ts';
+import type { TransactionScope } from '../../transaction/scope.ts';
+import type { Engine } from '../runtime/engine.ts';
+import type { Harness } from '../runtime/harness.ts';
+import type { Settings } from '../settings/environment.ts';
+import { type BoundBoxes, bindBoxes } from './bound-boxes.ts';
+
+/** Where a transaction comes from. A call that joins it inherits these. */
+export interface Origin {
+  /** The engine's name. */
+  readonly engine: string;
+  readonly settings: Settings;
+  readonly harness: Harness | undefined;
+  readonly telemetry: Telemetry;
+  /** Wakes the relay. */
+  readonly wake: () => Promise<void>;
+}
+
+type Binding<Tx> = Parameters<typeof bindBoxes<Tx>>;
+
+/** A transaction as the application's code gets it. Its owner and each call that joins it have boxes of their own. */
+export class Joinable<Tx> {
+  readonly scope: TransactionScope<Tx>;
+  readonly origin: Origin;
+  readonly #tx: Tx;
+  readonly #nesting: Nesting;
+  readonly #afterCommit: (() => Promise<void>)[] = [];
+  readonly #wakes = new Map<Origin['wake'], Promise<void>>();
+
+  constructor(lazy: Engine<Tx>['lazy'], scope: TransactionScope<Tx>, origin: Origin) {
+    this.scope = scope;
+    this.origin = origin;
+    ({ tx: this.#tx, nesting: this.#nesting } = lazy(scope));
+  }
+
+  /** `tx`, with an outbox and an inbox that follow these options. */
+  tools(
+    connections: Binding<Tx>[1],
+    { wake = this.origin.wake, ...options }: Omit<Binding<Tx>[2], 'telemetry'>,
+  ): BoundBoxes & { readonly tx: Tx } {
+    const { committed, ...boxes } = bindBoxes({ scope: this.scope, nesting: this.#nesting }, connections, {
+      ...options,
+      telemetry: this.origin.telemetry,
+      wake: () => this.#wakeOnce(wake),
+    });
+    this.#afterCommit.push(committed);
+    return { tx: this.#tx, ...boxes };
+  }
+
+  /** Counts what was added, and wakes. Never rejects. */
+  async committed(): Promise<void> {
+    await Promise.all(this.#afterCommit.map((action) => action()));
+  }
+
+  #wakeOnce(wake: Origin['wake']): Promise<void> {
+    const woken = this.#wakes.get(wake) ?? wake();
+    this.#wakes.set(wake, woken);
+    return woken;
+  }
+}

@@ -1,0 +1,59 @@
+/** Which of Relaybox's transactions the running code was called from. */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { DatabaseSettings } from '../settings/database.ts';
+import type { Joinable } from './joinable.ts';
+
+/** One call of the application's code. */
+interface Call {
+  readonly transaction: Joinable<unknown>;
+  state: 'running' | 'returned' | 'threw';
+}
+
+/** Innermost first. */
+const calls = new AsyncLocalStorage<readonly Call[]>();
+
+/**
+ * Runs the application's code inside a transaction. It stays inside until it returns or throws, even if a time limit
+ * has ended the transaction. Otherwise a handler that was cut off would go on to commit its writes alone.
+ */
+export async function inside<Result>(
+  transaction: Joinable<unknown>,
+  work: () => Result,
+): Promise<Awaited<Result>> {
+  const call: Call = { transaction, state: 'running' };
+  const outer = (calls.getStore() ?? []).filter(({ state }) => state === 'running');
+  try {
+    // Awaited inside, because a returned ORM query only starts then.
+    const result = await calls.run([call, ...outer], async () => await work());
+    call.state = 'returned';
+    return result;
+  } catch (error) {
+    call.state = 'threw';
+    throw error;
+  }
+}
+
+/** The transactions on this engine whose code has led here and is in this state, innermost first. */
+export function surrounding<Tx>(engine: string, state: Call['state'] = 'running'): Joinable<Tx>[] {
+  const found = (calls.getStore() ?? []).filter(
+    (call) => call.state === state && call.transaction.origin.engine === engine,
+  );
+  // The engine determines the type.
+  return found.map(({ transaction }) => transaction as Joinable<Tx>);
+}
+
+/** Ignores the login and the other parameters. Two names of one remote host look like two databases. */
+export function sameDatabase(one: DatabaseSettings, other: DatabaseSettings): boolean {
+  return one === other || addressOf(one) === addressOf(other);
+}
+
+function addressOf(settings: DatabaseSettings): string {
+  if (!('url' in settings)) return address(settings.host, settings.port, encodeURI(settings.database));
+  const url = URL.parse(settings.url);
+  return url ? address(url.hostname, Number(url.port), url.pathname.slice(1)) : settings.url;
+}
+
+function address(host: string, port: number | undefined, database: string): string {
+  const name = host.toLowerCase().replace(/^(127\.0\.0\.1|\[?::1\]?)$/, 'localhost');
+  return JSON.stringify([name, port && port !== 5432 && port !== 1433 ? port : 'default', database]);
+}
