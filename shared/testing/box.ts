@@ -4,7 +4,9 @@ import { Deadline } from '../core/deadline.ts';
 import { errorText } from '../core/error-text.ts';
 import { ConfigurationError } from '../core/errors.ts';
 import { fields, optional, readInput, text } from '../core/input.ts';
+import type { TableNames } from '../core/tables.ts';
 import { silent } from '../core/telemetry.ts';
+import { warnOnce } from '../core/warn.ts';
 import { ingest } from '../inbox/sqs/ingest.ts';
 import { closeConnections } from '../lambda/runtime/connections.ts';
 import type { EngineConnections } from '../lambda/runtime/engine.ts';
@@ -29,6 +31,8 @@ export interface TestRelayboxOptions<Messages extends Catalogue = Catalogue> {
   readonly embedded?: true;
   /** Creates your own tables. Relaybox's are created first. */
   readonly migrations?: Migration | readonly Migration[];
+  /** Where Relaybox's tables are, as in your stack. @default - the engine's default schema and table names */
+  readonly tables?: TableNames;
   /** Your catalogue. It types `deliver` and `added`. */
   readonly messages?: Messages;
 }
@@ -47,7 +51,13 @@ export interface Routes {
 }
 
 const rules = fields(
-  optional({ url: text(0), embedded: v.literal(true), migrations: v.unknown(), messages: catalogue }),
+  optional({
+    url: text(0),
+    embedded: v.literal(true),
+    migrations: v.unknown(),
+    tables: fields(optional({ schema: text(), outboxTable: text(), inboxTable: text() })),
+    messages: catalogue,
+  }),
 );
 const SECONDS = { s: 1, m: 60, h: 3_600, d: 86_400 };
 
@@ -63,9 +73,14 @@ export async function testRelaybox<Messages extends Catalogue = Catalogue>(
   options: TestRelayboxOptions<Messages> = {},
 ): Promise<TestRelaybox<Messages>> {
   readInput('options for testRelaybox', rules, options, { secret: true });
-  return new TestRelaybox(
-    await createDatabase(options.embedded ? undefined : options.url, [options.migrations ?? []].flat()),
-  );
+  const { embedded, url, migrations, tables } = options;
+  const database = await createDatabase(embedded ? undefined : url, [migrations ?? []].flat(), tables);
+  const schema = process.env['RELAYBOX_SCHEMA'];
+  if (schema && !tables && !['public', 'dbo'].includes(schema))
+    warnOnce(
+      `testRelaybox ignores RELAYBOX_SCHEMA. Pass tables: { schema: '${schema}' } to use that schema.`,
+    );
+  return new TestRelaybox(database, tables);
 }
 
 /** A test database, and everything that carries messages between your functions. Await each call before the next. */
@@ -80,8 +95,8 @@ export class TestRelaybox<Messages extends Catalogue = Catalogue> {
   readonly #functions: Functions;
   #queues = new Queues();
 
-  constructor(database: TestDatabase) {
-    const settings = readSettings({ RELAYBOX_DATABASE_URL: database.url });
+  constructor(database: TestDatabase, tables: TableNames = {}) {
+    const settings = { ...readSettings({ RELAYBOX_DATABASE_URL: database.url }), tables };
     this.#database = database;
     this.#stores = database.dialect.engine.connect(settings, { max: 2 });
     this.#tables = new Tables(database);

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
+import type { TableNames } from '../core/tables.ts';
 import type { DriverRow } from '../core/values.ts';
 import type { Dialect } from './dialect.ts';
 import { isSqlText } from './migrations/files.ts';
@@ -9,9 +10,6 @@ import { runScript, type Script, scriptsAt } from './migrations/run.ts';
 export type Migration = string | URL | ((database: { readonly url: string }) => unknown);
 
 type OwnTool = Exclude<Migration, string | URL>;
-
-/** A dump of a database that Relaybox runs on. It would fail if the tables were there already. */
-const CREATES_OUR_TABLES = /^CREATE TABLE (?:public\.outbox_messages|\[dbo\]\.\[OutboxMessages\]) ?\(/m;
 
 /** A database that exists for one test file. */
 export interface TestDatabase {
@@ -25,12 +23,13 @@ export interface TestDatabase {
 export async function createDatabase(
   serverUrl: string | undefined,
   migrations: readonly Migration[],
+  tables: TableNames = {},
 ): Promise<TestDatabase> {
   const server = serverUrl ? { url: serverUrl, stop: async () => {} } : await startEmbedded();
   const cleanUps: (() => Promise<unknown>)[] = [() => server.stop()];
   const drop = async (): Promise<void> => void (await cleanUps.pop()?.().finally(drop));
   try {
-    const dialect = await dialectOf(server.url);
+    const dialect = await dialectOf(server.url, tables);
     const name = `relaybox_test_${randomBytes(8).toString('hex')}`;
     const admin = dialect.connect(server.url);
     cleanUps.push(admin.end);
@@ -42,7 +41,8 @@ export async function createDatabase(
     const steps = migrations.flatMap<Script | OwnTool>((each) =>
       typeof each === 'function' ? each : scriptsOf(each),
     );
-    const dumped = steps.some((step) => 'text' in step && CREATES_OUR_TABLES.test(step.text));
+    // A dump of a database that Relaybox runs on would fail if the tables were there already.
+    const dumped = steps.some((step) => 'text' in step && createsTable(step.text, dialect.names.outbox));
     if (!dumped) await migrate();
     for (const step of steps)
       await (typeof step === 'function' ? step({ url }) : runScript(dialect, url, step));
@@ -54,10 +54,19 @@ export async function createDatabase(
   }
 }
 
+function createsTable(script: string, table: string): boolean {
+  const unquoted = (name: string) => name.replace(/["[\]]/g, '');
+  return [...script.matchAll(/^CREATE TABLE ([^(\n]+?) ?\(/gm)].some(
+    ([, name = '']) => unquoted(name) === unquoted(table),
+  );
+}
+
 /** Loads only the driver that the URL needs. */
-export async function dialectOf(url: string): Promise<Dialect> {
+export async function dialectOf(url: string, tables: TableNames = {}): Promise<Dialect> {
   const isSqlServer = /^(sqlserver|mssql):/i.test(url.trim());
-  return (isSqlServer ? await import('./dialect-sqlserver.ts') : await import('./dialect.ts')).dialect;
+  return (isSqlServer ? await import('./dialect-sqlserver.ts') : await import('./dialect.ts')).dialectFor(
+    tables,
+  );
 }
 
 async function startEmbedded() {

@@ -1,3 +1,4 @@
+import type { TableNames } from '../core/tables.ts';
 import { connect } from '../engines/sqlserver/driver/connections.ts';
 import { dropDatabaseSql } from '../engines/sqlserver/drop-database.ts';
 import { sqlServerNames } from '../engines/sqlserver/names.ts';
@@ -6,17 +7,16 @@ import { sqlServer } from '../lambda/sqlserver/engine.ts';
 import type { Dialect } from './dialect.ts';
 import { sqlcmd } from './migrations/sqlcmd.ts';
 
-const names = sqlServerNames();
 const pascalCase = (name: string) => name.replace(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase());
 
-export const dialect: Dialect = {
+export const dialectFor = (tables: TableNames): Dialect => ({
   engine: sqlServer,
-  names,
+  names: sqlServerNames(tables),
   connect(url) {
     const database = connect({ url }, { max: 2 });
     return {
       query: async (text, values) => (await database.query(text, values)).rows,
-      migrate: () => migrate(database, names),
+      migrate: () => migrate(database, sqlServerNames(tables)),
       end: () => database.end(),
     };
   },
@@ -34,4 +34,4 @@ export const dialect: Dialect = {
   translate: (text) =>
     text.replace(/\{(\w+)\}/g, (_, name: string) => `[${pascalCase(name)}]`).replaceAll('$', '@p'),
   earlier: (column, seconds) => `DATEADD(SECOND, ${-seconds}, ${column})`,
-};
+});

@@ -1,3 +1,4 @@
+import type { TableNames } from '../core/tables.ts';
 import type { DriverRow } from '../core/values.ts';
 import { connect } from '../engines/postgres/driver/connections.ts';
 import { postgresNames } from '../engines/postgres/names.ts';
@@ -29,11 +30,9 @@ export interface Dialect {
   earlier(column: string, seconds: number): string;
 }
 
-const names = postgresNames();
-
-export const dialect: Dialect = {
+export const dialectFor = (tables: TableNames): Dialect => ({
   engine: postgres,
-  names,
+  names: postgresNames(tables),
   connect(url) {
     const database = connect({ url }, { max: 2 });
     return {
@@ -43,7 +42,7 @@ export const dialect: Dialect = {
         const results = await client.query(text, values).finally(() => client.release());
         return [results].flat().at(-1)?.rows ?? [];
       },
-      migrate: () => migrate(database, names),
+      migrate: () => migrate(database, postgresNames(tables)),
       end: () => database.end(),
     };
   },
@@ -60,4 +59,4 @@ export const dialect: Dialect = {
   dropSql: (database) => `DROP DATABASE ${database} WITH (FORCE)`,
   translate: (text) => text.replace(/\{(\w+)\}/g, '$1'),
   earlier: (column, seconds) => `${column} - interval '${seconds} seconds'`,
-};
+});
