@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { errorText } from '../shared/core/error-text.ts';
 import { UsageError } from '../shared/core/errors.ts';
 import { defined, flag, fromText, readInput } from '../shared/core/input.ts';
 import type { TableOptions } from '../shared/core/tables.ts';
@@ -10,6 +11,7 @@ import { type Command as Name, recordsAuthor } from '../shared/operations/reques
 import { FunctionFailed, withCode } from './errors.ts';
 import { certificateOption, type TargetOptions, whoAmI } from './options.ts';
 import { remark } from './output.ts';
+import { completeAdvice, findSchema } from './schema.ts';
 import { withFunction } from './target-function.ts';
 
 /** A request before parsing. */
@@ -38,9 +40,22 @@ export async function withTargetOf<T>(
       },
     });
   if (useFunction(options)) return await withFunction(options.function ?? '', through);
-  return await withDatabase(options, ({ operations }) =>
-    through((request) => operate(operations, request, { logger })),
-  );
+  const found = await foundSchema(options);
+  const direct = ({ operations }: Admin) =>
+    through(async (request) => {
+      const answer = await operate(operations, request, { logger });
+      if (['doctor', 'health'].includes(answer.command)) completeAdvice(JSON.stringify(answer), found);
+      return answer;
+    });
+  return await withDatabase({ ...options, ...defined({ schema: found }) }, direct).catch((error: unknown) => {
+    completeAdvice(errorText(error), found);
+    throw error;
+  });
+}
+
+/** The schema that the database at `--url` has Relaybox in, if the options name none and it is not the default. */
+export async function foundSchema(options: TargetOptions): Promise<string | undefined> {
+  return options.schema === undefined ? await withDatabase(options, findSchema) : undefined;
 }
 
 /** With `--url` there is no function log, so the record of each action goes to stderr. */

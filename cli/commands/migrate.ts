@@ -5,7 +5,7 @@ import type { MigrateOptions } from '../../shared/engines/common/migration/run.t
 import type { Cli } from '../command.ts';
 import { FunctionFailed } from '../errors.ts';
 import { type TargetOptions, whole } from '../options.ts';
-import { print } from '../output.ts';
+import { print, remark } from '../output.ts';
 import { engineOf, isReadOnly, tablesOf, useFunction, withDatabase } from '../target.ts';
 import { withFunction } from '../target-function.ts';
 
@@ -40,7 +40,7 @@ export function addMigrate(program: Cli): void {
     )
     .addHelpText(
       'after',
-      '\nFor this command, --function must name the migrate function, not the maintain function.',
+      '\nFor this command, --function must name the migrate function, not the maintain function.\nIt does not search for the schema: without --schema or RELAYBOX_SCHEMA, it uses public, or dbo on SQL Server.',
     )
     .examples(
       '--check --url "$RELAYBOX_DATABASE_URL"',
@@ -60,6 +60,7 @@ async function migrate(options: Options) {
   const answer = useFunction(options)
     ? await byFunction(options)
     : await withDatabase(options, (admin) => migrateOrCheck(admin, { ...requestOf(options), onStep }));
+  for (const warning of answer.warnings ?? []) remark(`Warning: ${warning}`);
   const { check = false } = options;
   const finding = check && answer.pending.length + answer.missing.length > 0;
   print({ answer, text: text(answer, check), finding }, options);

@@ -1,6 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
+import { freePort } from '../../shared/testing/postgres.ts';
 import { cli } from '../support/cli.ts';
+
+const unreachable = `postgres://a:b@127.0.0.1:${await freePort()}/d`;
 
 describe('invalid usage', () => {
   it.each([
@@ -9,11 +12,8 @@ describe('invalid usage', () => {
     [['status'], 'No database was specified'],
     [['discard', 'x'], '--reason'],
     [['requeue'], 'needs a list of ids, --group or --all. With --all, add'],
-    [
-      ['requeue', '--all', '--url', 'postgres://a:b@h/d'],
-      'needs a list of ids, --group or --all. With --all, add',
-    ],
-    [['pause', '--reason', 'x', '--url', 'postgres://a:b@h/d'], 'Specify one lane'],
+    [['requeue', '--all', '--url', unreachable], 'needs a list of ids, --group or --all. With --all, add'],
+    [['pause', '--reason', 'x', '--url', unreachable], 'Specify one lane'],
     [['pause', '--destination', 'x', '--reason', 'y', '--for', 'ever'], 'a duration like'],
     [['failed', '--until', '2026-02-31'], 'a time like'],
     [['purge', 'leases'], 'Allowed choices are'],

@@ -1,5 +1,7 @@
 import { SchemaError } from '../../core/errors.ts';
 import type { TableNames, TableOptions } from '../../core/tables.ts';
+import type { Found } from '../../operations/findings.ts';
+import { shellQuote } from '../../operations/format.ts';
 import type { MaintenanceStore, Operations } from '../../operations/port.ts';
 import type { ConnectionHost, ConnectionSettings, ConnectOptions } from './connection-settings.ts';
 import type { NewLogin, WorkerKind } from './grants.ts';
@@ -22,9 +24,15 @@ export interface AdminEngine {
 
 /** One database under administration. */
 export interface Admin {
+  /** The schema that it works on, without quotes. */
+  readonly schema: string;
   readonly operations: Operations;
   readonly maintenance: MaintenanceStore;
   migrate(options: MigrateOptions): Promise<MigrationReport>;
+  /** Every schema of the database in which Relaybox is installed. */
+  installations(): Promise<readonly string[]>;
+  /** The roles that have rights on Relaybox's objects without a grant of their own. */
+  exposure(): Promise<readonly Found[]>;
   /** Throws `SchemaError` if the schema or the login's rights are incomplete. */
   check(): Promise<unknown>;
   /** Creates or updates a login. Returns warnings. */
@@ -38,16 +46,38 @@ export interface Admin {
 export interface MigrateAnswer extends MigrationReport {
   /** What else is missing, such as a grant. Only a dry run that finds no pending step looks for it. */
   readonly missing: readonly string[];
+  /** What may be a mistake, each with its fix. Absent if there is nothing to say. */
+  readonly warnings?: readonly string[];
 }
 
 /** Migrates, or in a dry run reports everything that is missing. */
 export async function migrateOrCheck(admin: Admin, options: MigrateOptions): Promise<MigrateAnswer> {
+  const before = await admin.installations();
   const report = await admin.migrate(options);
+  const missing = options.dryRun && report.pending.length === 0 ? await missingIn(admin) : [];
+  // A login that may not even look at the schema has been told so in `missing`.
+  const exposure = await admin.exposure().catch(() => []);
+  const warnings = [
+    ...secondInstallation(admin.schema, before, options),
+    ...exposure.map(({ what, todo }) => `${what} ${todo}`),
+  ];
+  return { ...report, missing, ...(warnings.length > 0 && { warnings }) };
+}
+
+async function missingIn(admin: Admin): Promise<string[]> {
   try {
-    if (options.dryRun && report.pending.length === 0) await admin.check();
-    return { ...report, missing: [] };
+    await admin.check();
+    return [];
   } catch (error) {
-    if (error instanceof SchemaError) return { ...report, missing: [error.message] };
+    if (error instanceof SchemaError) return [error.message];
     throw error;
   }
+}
+
+function secondInstallation(schema: string, before: readonly string[], { dryRun }: MigrateOptions): string[] {
+  if (before[0] === undefined || before.includes(schema)) return [];
+  const undo = dryRun ? '' : `drop Relaybox's new tables in ${schema}, and `;
+  return [
+    `Relaybox is already installed in the schema ${before.join(', ')}. This migration ${dryRun ? 'would make' : 'made'} a second installation in ${schema}, which shares no messages with it. If you meant the existing one, ${undo}pass --schema ${shellQuote(before[0])} or set tables.schema in your stack.`,
+  ];
 }

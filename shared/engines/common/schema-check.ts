@@ -1,5 +1,6 @@
 import { errorText } from '../../core/error-text.ts';
 import { SchemaError } from '../../core/errors.ts';
+import { shellQuote } from '../../operations/format.ts';
 import type { PlainNames } from './migration/record.ts';
 
 /** The result of a startup check that passed. */
@@ -44,7 +45,7 @@ export function schemaReport(
   // This comes first, because it can hide the versions too.
   if (filtered.length > 0) {
     throw new SchemaError(
-      `Row-level security can hide rows in ${filtered.join(', ')} from the login ${login}. Disable row-level security on those tables, or exempt this login.`,
+      `Row-level security can hide rows in ${filtered.join(', ')} from the login ${login}. Exempt this login from it, as docs/security.md describes, and leave it on for other roles.`,
     );
   }
   const missing = files.find((_, index) => !found.versions.includes(index + 1));
@@ -72,8 +73,9 @@ export function migrationMissing(
   file: string,
   options?: ErrorOptions,
 ): SchemaError {
+  const flag = schema === 'public' || schema === 'dbo' ? '' : ` --schema ${shellQuote(schema)}`;
   return new SchemaError(
-    `The schema "${schema}" (tables ${outboxTable} and ${inboxTable}) is missing migration ${file}. Run "relaybox migrate" or deploy the stack.`,
+    `The schema "${schema}" (tables ${outboxTable} and ${inboxTable}) is missing migration ${file}. Run "relaybox migrate${flag}" or deploy the stack.`,
     options,
   );
 }

@@ -1,11 +1,14 @@
 import type { AdminEngine } from '../common/admin.ts';
 import { refusedByServer } from './driver/connection-errors.ts';
 import { connect } from './driver/connections.ts';
+import { shielded } from './driver/execute.ts';
 import { postgresNames } from './names.ts';
 import { postgresOperations } from './operations/operations.ts';
 import { postgresOutboxStore } from './outbox/store.ts';
 import { checkSchema } from './schema/check.ts';
+import { exposure } from './schema/exposure.ts';
 import { createLogin, grantsSql } from './schema/grants.ts';
+import { installations } from './schema/installations.ts';
 import { migrate } from './schema/migrate.ts';
 import { migrationSql } from './schema/migration-sql.ts';
 
@@ -17,6 +20,9 @@ export const postgresAdmin: AdminEngine = {
     const names = postgresNames(tables);
     return {
       ...postgresOperations({ source, tables, leases: postgresOutboxStore(source, names) }),
+      schema: names.plain.schema,
+      installations: () => installations(source),
+      exposure: () => exposure(shielded(source), names),
       migrate: (request) => migrate(source, names, request),
       check: () => checkSchema(source, names),
       createLogin: (login) => createLogin(source, names, login),

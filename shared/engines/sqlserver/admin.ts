@@ -5,7 +5,9 @@ import { quoted, sqlServerNames } from './names.ts';
 import { sqlServerOperations } from './operations/operations.ts';
 import { sqlServerOutboxStore } from './outbox/store.ts';
 import { checkSchema } from './schema/check.ts';
+import { exposure } from './schema/exposure.ts';
 import { createLogin, grantsSql } from './schema/grants.ts';
+import { installations } from './schema/installations.ts';
 import { migrate } from './schema/migrate.ts';
 import { migrationSql } from './schema/migration-sql.ts';
 
@@ -17,6 +19,9 @@ export const sqlServerAdmin: AdminEngine = {
     const names = sqlServerNames(tables);
     return {
       ...sqlServerOperations({ source, tables, leases: sqlServerOutboxStore(source, names) }),
+      schema: names.plain.schema,
+      installations: () => installations(source),
+      exposure: () => exposure(source, names),
       migrate: (request) => migrate(source, names, request),
       check: () => checkSchema(source, names),
       createLogin: (login) => createLogin(source, names, login),

@@ -89,6 +89,7 @@ export function migrateFor(engine: AdminEngine): (options?: MigrateFunctionOptio
             onStep: (step) => logger.info('Applying a migration step', { step }),
           });
           logger.info(request.dryRun ? 'Checked the schema' : 'Migrated the schema', { report });
+          for (const warning of report.warnings ?? []) logger.warn(warning);
           return report;
         };
         if (request.dryRun) return await migrate();

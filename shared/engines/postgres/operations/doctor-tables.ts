@@ -18,6 +18,7 @@ import { standing } from '../inbox/keys.ts';
 import { bucketOf, literal, type Names } from '../names.ts';
 import { ready } from '../outbox/predicates.ts';
 import { schemaDrift } from '../schema/drift.ts';
+import { exposure } from '../schema/exposure.ts';
 import { numberRowsSql, sequenceDrift } from '../schema/sequences.ts';
 import { DISCARDED, PROCESSED, PROCESSING } from '../sql.ts';
 import { orphanedKeys } from './outbox-decisions.ts';
@@ -46,6 +47,7 @@ export function tableChecks({ names, read, inspect }: StatementRunner): readonly
       ...(await sequenceDrift(client, names, 'outbox', true)),
       ...(await sequenceDrift(client, names, 'inbox', true)),
     ]),
+    { check: 'privileges', look: () => inspect((client) => exposure(client, names)) },
     rows('row-security', rowSecurity(names, { tables }), (found) => found.map(ofRowSecurity)),
     rows('vacuum', vacuum(names, { tables }), (found) => found.flatMap(ofVacuum)),
     rows('foreign-worker', foreignWorker(names, {}), ([row]) => foreignWorkers(row, 'locked_until_utc')),
@@ -55,17 +57,23 @@ export function tableChecks({ names, read, inspect }: StatementRunner): readonly
   ];
 }
 
-/** The startup check covers the doctor's own login. This covers the others, since an owner is exempt from policies. */
+/**
+ * The startup check covers the doctor's own login. This covers the others, since an owner is exempt from policies. A
+ * table passes once a policy shows every row and none restricts them.
+ */
 const rowSecurity = statement({
   parameters: ['tables'],
-  sql: (_, $) =>
-    `SELECT t AS name FROM unnest(${$.tables}::text[]) AS t JOIN pg_class ON oid = to_regclass(t) WHERE relrowsecurity`,
+  sql: (_, $) => `
+SELECT t AS name FROM unnest(${$.tables}::text[]) AS t JOIN pg_class AS c ON c.oid = to_regclass(t)
+WHERE relrowsecurity AND (
+  SELECT bool_and(polpermissive) AND bool_or(polcmd = '*' AND pg_get_expr(polqual, polrelid) = 'true') FROM pg_policy WHERE polrelid = c.oid
+) IS NOT TRUE`,
 });
 
 function ofRowSecurity(row: Row): Found {
   return warning(
     `Row-level security is enabled on ${row.text('name')}. A function refuses to start if row-level security applies to its login.`,
-    `Add a USING (true) policy for the affected logins, or run ALTER TABLE ${row.text('name')} DISABLE ROW LEVEL SECURITY`,
+    `Show every row to the functions' logins, and to no other role: CREATE POLICY relaybox ON ${row.text('name')} TO <logins> USING (true)`,
   );
 }
 

@@ -12,6 +12,7 @@ import type { InboxDatabase } from '../driver/database.ts';
 import { by, looking, rowsIn } from '../hints.ts';
 import { type Names, quoted } from '../names.ts';
 import { schemaDrift } from '../schema/drift.ts';
+import { exposure } from '../schema/exposure.ts';
 import { migrationSteps } from '../schema/migration-steps.ts';
 import { now } from '../sql.ts';
 import { orphanedKeys } from './outbox-decisions.ts';
@@ -86,6 +87,7 @@ export function tableChecks(source: InboxDatabase, names: Names): readonly Check
   return [
     { check: 'table', look: () => drift(false) },
     { check: 'index', look: () => drift(true) },
+    { check: 'privileges', look: () => exposure(source, names) },
     { check: 'obstacle', look: () => findObstacles(source, names) },
     {
       check: 'foreign-worker',

@@ -37,6 +37,7 @@ it('finds nothing wrong with a healthy installation', async () => {
     'lane',
     'old-transaction',
     'orphaned',
+    'privileges',
     'row-security',
     'schema',
     'search-path',

@@ -1844,8 +1844,27 @@ SELECT current_setting('server_version_num')::int >= 150000 AS recorded;
 SELECT quote_ident(datname) AS name, datcollversion AS built, pg_database_collation_actual_version(oid) AS actual
 FROM pg_database WHERE datname = current_database() AND datcollversion <> pg_database_collation_actual_version(oid);
 
+-- doctor: privileges
+WITH objects AS (
+  SELECT name, CASE relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END AS kind, relkind::text AS type,
+    relnamespace AS schema, relowner AS owner, relacl AS acl
+  FROM unnest($1::text[]) AS name JOIN pg_class ON oid = to_regclass(name)
+  UNION ALL
+  SELECT $2::text || '.' || proname, 'FUNCTION', 'f', pronamespace, proowner, coalesce(proacl, acldefault('f', proowner))
+  FROM pg_proc WHERE pronamespace = to_regnamespace($2::text) AND proname = ANY ($3::name[])
+)
+SELECT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS role, kind, name, a.privilege_type AS privilege,
+  a.grantee = 0 OR EXISTS (
+    SELECT FROM pg_default_acl AS d, aclexplode(d.defaclacl) AS rule
+    WHERE d.defaclobjtype::text = o.type AND d.defaclnamespace IN (0, o.schema)
+      AND rule.grantee = a.grantee AND rule.privilege_type = a.privilege_type) AS automatic
+FROM objects AS o, aclexplode(o.acl) AS a WHERE a.grantee <> o.owner ORDER BY role, name;
+
 -- doctor: row-security
-SELECT t AS name FROM unnest($1::text[]) AS t JOIN pg_class ON oid = to_regclass(t) WHERE relrowsecurity;
+SELECT t AS name FROM unnest($1::text[]) AS t JOIN pg_class AS c ON c.oid = to_regclass(t)
+WHERE relrowsecurity AND (
+  SELECT bool_and(polpermissive) AND bool_or(polcmd = '*' AND pg_get_expr(polqual, polrelid) = 'true') FROM pg_policy WHERE polrelid = c.oid
+) IS NOT TRUE;
 
 -- doctor: vacuum
 SELECT t AS name, s.n_dead_tup AS dead, s.n_live_tup AS live,

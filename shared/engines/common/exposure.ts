@@ -1,0 +1,9 @@
+import { type Found, warning } from '../../operations/findings.ts';
+
+/** The finding for a role that has rights on Relaybox's objects although no one granted them to it by name. */
+export function exposed(who: string, revoke: string): Found {
+  return warning(
+    `${who}. That can let it read, change or publish messages, even with row-level security on.`,
+    `Run ${revoke} Then give each login that needs access what "relaybox grants" prints.`,
+  );
+}

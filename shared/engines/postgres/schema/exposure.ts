@@ -1,0 +1,72 @@
+import type { Found } from '../../../operations/findings.ts';
+import { exposed } from '../../common/exposure.ts';
+import { needs, rightsOf, routinesOf, tablesOf, workers } from '../../common/grants.ts';
+import { routines } from '../../common/routines.ts';
+import type { Database } from '../driver/database.ts';
+import type { Names } from '../names.ts';
+
+interface Right {
+  /** Quoted, or `PUBLIC`. */
+  readonly role: string;
+  readonly kind: (typeof KINDS)[number];
+  readonly name: string;
+  readonly privilege: string;
+  /** The role is PUBLIC, or default privileges give it this right on every new object. */
+  readonly automatic: boolean;
+}
+
+const KINDS = ['TABLE', 'SEQUENCE', 'FUNCTION'] as const;
+
+/** A function without a list of rights has the built-in one, which lets PUBLIC execute it. */
+const RIGHTS = `
+WITH objects AS (
+  SELECT name, CASE relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END AS kind, relkind::text AS type,
+    relnamespace AS schema, relowner AS owner, relacl AS acl
+  FROM unnest($1::text[]) AS name JOIN pg_class ON oid = to_regclass(name)
+  UNION ALL
+  SELECT $2::text || '.' || proname, 'FUNCTION', 'f', pronamespace, proowner, coalesce(proacl, acldefault('f', proowner))
+  FROM pg_proc WHERE pronamespace = to_regnamespace($2::text) AND proname = ANY ($3::name[])
+)
+SELECT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS role, kind, name, a.privilege_type AS privilege,
+  a.grantee = 0 OR EXISTS (
+    SELECT FROM pg_default_acl AS d, aclexplode(d.defaclacl) AS rule
+    WHERE d.defaclobjtype::text = o.type AND d.defaclnamespace IN (0, o.schema)
+      AND rule.grantee = a.grantee AND rule.privilege_type = a.privilege_type) AS automatic
+FROM objects AS o, aclexplode(o.acl) AS a WHERE a.grantee <> o.owner ORDER BY role, name`;
+
+/** Names PUBLIC, and each role that got rights through default privileges, such as Supabase's `anon`. */
+export async function exposure(database: Database, names: Names): Promise<Found[]> {
+  const relations = [...tablesOf(names), names.outboxSequence, names.inboxSequence];
+  const { rows } = await database.query(RIGHTS, [relations, names.schema, Object.values(routines)]);
+  return [...Map.groupBy(rows as unknown as Right[], ({ role }) => role)]
+    .filter(([, rights]) => rights.some(({ automatic }) => automatic))
+    .filter(([role, rights]) => role === 'PUBLIC' || !isDeliberate(rights, names))
+    .map(([role, rights]) => findingFor(role, rights));
+}
+
+/** True if a role holds just what `relaybox grants` prints for one or more kinds of function. */
+function isDeliberate(rights: readonly Right[], names: Names): boolean {
+  const held = rights.map(({ privilege, name }) => `${privilege} ${name}`);
+  const granted = workers.flatMap((worker) => {
+    const onTables = rightsOf(needs[worker])
+      .filter(({ privilege }) => privilege !== 'SELECT (id)')
+      .map(({ privilege, relation }) => `${privilege} ${names[relation]}`);
+    if (!onTables.every((right) => held.includes(right))) return [];
+    return [...onTables, ...routinesOf(worker).map((routine) => `EXECUTE ${names.schema}.${routine}`)];
+  });
+  return held.every((right) => granted.includes(right));
+}
+
+function findingFor(role: string, rights: readonly Right[]): Found {
+  const groups = KINDS.map((kind) => ({
+    kind,
+    objects: [...new Set(rights.filter((right) => right.kind === kind).map(({ name }) => name))],
+  })).filter(({ objects }) => objects.length > 0);
+  const what = `Relaybox's ${groups.map(({ kind }) => `${kind.toLowerCase()}s`).join(', ')}`;
+  return exposed(
+    role === 'PUBLIC'
+      ? `Every role has rights on ${what} through PUBLIC`
+      : `The role ${role} has rights on ${what} through default privileges`,
+    groups.map(({ kind, objects }) => `REVOKE ALL ON ${kind} ${objects.join(', ')} FROM ${role};`).join(' '),
+  );
+}

@@ -1,0 +1,42 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { cli } from '../support/cli.ts';
+import { engine } from '../support/engine/engine.ts';
+
+const usual = engine.name === 'postgres' ? 'public' : 'dbo';
+
+async function emptyDatabase() {
+  const { url, drop } = await engine.createEmpty();
+  onTestFinished(drop);
+  return (line: string, env = {}) => cli(line.split(' '), { RELAYBOX_DATABASE_URL: url, ...env });
+}
+
+test('commands find the only schema that has Relaybox, and migrate does not search', async () => {
+  const run = await emptyDatabase();
+  expect((await run('migrate --schema own')).stderr).not.toContain('Warning');
+
+  const status = await run('status --json');
+  expect(status).toMatchObject({ code: 0, stderr: 'Using the schema own.\n' });
+  expect(status.json()).toMatchObject({ lanes: [] });
+  expect((await run('grants --for relay')).stdout).toMatch(/own["\]]\./);
+  const named = await run('status', { RELAYBOX_SCHEMA: 'absent' });
+  expect(named.code).toBe(1);
+  expect(named.stderr).toContain('relaybox migrate --schema absent');
+
+  const check = await run('migrate --check');
+  expect(check.code).toBe(1);
+  expect(check.stderr).toMatch(/schema own\. .*would make a second installation.*--schema own/);
+  const second = await run('migrate');
+  expect(second.code).toBe(0);
+  expect(second.stderr).toContain(`made a second installation in ${usual}`);
+  expect((await run('migrate')).stderr).toBe('');
+  expect(await run('status')).toMatchObject({ code: 0, stderr: '' });
+}, 120_000);
+
+test('a command does not choose among several schemas', async () => {
+  const run = await emptyDatabase();
+  await run('migrate --schema one');
+  await run('migrate --schema two');
+  const { code, stderr } = await run('status');
+  expect(code).toBe(1);
+  expect(stderr).toContain('installed in the schemas one, two. Choose one with --schema.');
+}, 120_000);
