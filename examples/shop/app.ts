@@ -33,6 +33,8 @@ const bus = new events.EventBus(stack, 'Events');
 const relaybox = new Relaybox(stack, 'Relaybox', {
   source: 'shop',
   database: Database.fromCluster(cluster, { databaseName: 'app' }),
+  // In `public`, `drizzle-kit push` would offer to drop Relaybox's tables.
+  tables: { schema: 'relaybox' },
   destinations: {
     orders: Destination.queue(orders, { keyed: true }),
     events: Destination.eventBus(bus, { keyed: false }),

@@ -31,6 +31,9 @@ test('the stack of the start guide passes the checks, and its destination feeds 
   template.hasResourceProperties('AWS::Lambda::EventSourceMapping', {
     EventSourceArn: arnOf(stack, ingests[0]?.queue),
   });
+  template.hasResourceProperties('AWS::Lambda::Function', {
+    Environment: { Variables: Match.objectLike({ RELAYBOX_SCHEMA: 'relaybox' }) },
+  });
   const destinations = Object.values(template.findResources('AWS::Lambda::Function')).map(({ Properties }) =>
     JSON.stringify(Properties.Environment?.Variables.RELAYBOX_DESTINATIONS ?? ''),
   );

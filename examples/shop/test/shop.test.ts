@@ -8,7 +8,7 @@ import { handler as reserve } from '../functions/reserve.ts';
 import { handler as ship } from '../functions/ship.ts';
 import { messages } from '../messages.ts';
 
-const box = await testRelaybox({ messages, migrations: 'db' });
+const box = await testRelaybox({ messages, migrations: 'db', tables: { schema: 'relaybox' } });
 const order = { orderId: 'A1', sku: 'tea', cents: 500 };
 const routes = {
   handlers: [reserve, invoice, ship],
