@@ -28,6 +28,14 @@ export interface IngestResult {
   readonly differs: boolean;
 }
 
+/** What a store may use to do more in `add`. */
+export interface AddRowsOptions {
+  /** Keys that the transaction will lock later. Locking them with the rows' keys, in one order, avoids deadlocks. */
+  readonly alsoLock?: readonly Pick<NewInboxRow, 'consumer' | 'source' | 'partitionKey'>[];
+  /** Called with each row that is a duplicate with a different type or payload. */
+  differs?(row: NewInboxRow): void;
+}
+
 /** The record that an `sqsConsumer` has handled a message. */
 export interface Receipt {
   readonly consumer: string;
@@ -190,7 +198,11 @@ export interface InboxStore<Tx = unknown> {
    * `inbox.add`: stores rows in the caller's transaction, and tells for each whether it was new. It waits for an open
    * transaction that has added the same message, and a duplicate leaves the caller's transaction usable.
    */
-  add?(transaction: Transaction<Tx>, rows: readonly NewInboxRow[]): Promise<readonly boolean[]>;
+  add?(
+    transaction: Transaction<Tx>,
+    rows: readonly NewInboxRow[],
+    options?: AddRowsOptions,
+  ): Promise<readonly boolean[]>;
 
   /**
    * Claims due messages of one type and counts their attempts. A keyed message is due only at the head of its key.

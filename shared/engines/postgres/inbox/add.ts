@@ -1,8 +1,9 @@
 import type { SqlExecutor } from '../../../core/executor.ts';
 import { characters } from '../../../core/text.ts';
 import { createInbox, type Inbox, type InboxOptions } from '../../../inbox/add/add.ts';
+import { addThroughRoutine } from '../../../inbox/store/add-rows.ts';
 import { storableRow } from '../../../inbox/store/new-row.ts';
-import type { NewInboxRow } from '../../../inbox/store/store.ts';
+import type { AddRowsOptions, NewInboxRow } from '../../../inbox/store/store.ts';
 import type { Catalogue } from '../../../message/catalogue.ts';
 import { tableNamesOf } from '../../../outbox/producer-environment.ts';
 import { callRoutine, type PostgresProducerTransaction } from '../callers-transaction.ts';
@@ -26,12 +27,16 @@ export function postgresInbox<Messages extends Catalogue = Catalogue>(
 }
 
 /** Stores rows in the caller's transaction, and tells for each whether it was new. */
-export async function addRows(
+export function addRows(
   tx: SqlExecutor,
   names: Names,
-  given: readonly NewInboxRow[],
+  rows: readonly NewInboxRow[],
+  options: AddRowsOptions = {},
 ): Promise<boolean[]> {
-  const rows = given.map((row, n) => storableRow(row, n, { unit: 'characters', lengthOf: characters }));
-  const added = new Set(await callRoutine(tx, names, 'inbox.add', JSON.stringify(rows)));
-  return rows.map(({ id }) => added.has(id));
+  return addThroughRoutine(
+    rows,
+    options,
+    (row, n) => storableRow(row, n, { unit: 'characters', lengthOf: characters }),
+    (json) => callRoutine(tx, names, 'inbox.add', json),
+  );
 }

@@ -38,7 +38,7 @@ export function postgresInboxStore(
     },
 
     ingest: (rows) => ingestRows(database, names, rows),
-    add: ({ executor }, rows) => addRows(executor, names, rows),
+    add: ({ executor }, rows, options) => addRows(executor, names, rows, options),
     findRows: (lookup) => findRows(database, names, lookup),
 
     begin: (limits) => database.begin(limits),

@@ -9,6 +9,7 @@ export const migrationFiles = [
   '0007_growth.sql',
   '0008_routines.sql',
   '0009_limits.sql',
+  '0010_routine_locks.sql',
 ] as const;
 
 /** The schema version that this build works with. */

@@ -16,7 +16,8 @@ export async function routineDrift(database: Database, names: Names): Promise<Dr
     const name = `${names.schema}.${routine}`;
     const found = rows.find((row) => row['name'] === routine);
     if (found?.['open'] === false) return [];
-    const creating = migrationSteps(names).filter(({ text }) => text.includes(`FUNCTION ${name}(`));
+    // The first of these steps creates every routine, and the later ones bring them up to date.
+    const creating = migrationSteps(names).filter((step) => step.name === 'routines');
     // One transaction, so that a new function is never open.
     const repair = [creating.map(({ text }) => text).join('\n')];
     return [

@@ -1,5 +1,6 @@
 import { createInbox, type Inbox, type InboxOptions } from '../../../inbox/add/add.ts';
-import type { NewInboxRow } from '../../../inbox/store/store.ts';
+import { addThroughRoutine } from '../../../inbox/store/add-rows.ts';
+import type { AddRowsOptions, NewInboxRow } from '../../../inbox/store/store.ts';
 import type { Catalogue } from '../../../message/catalogue.ts';
 import { tableNamesOf } from '../../../outbox/producer-environment.ts';
 import { type Names, sqlServerNames } from '../names.ts';
@@ -24,12 +25,11 @@ export function sqlServerInbox<Messages extends Catalogue = Catalogue>(
 }
 
 /** Stores rows in the caller's transaction, and tells for each whether it was new. */
-export async function addRows(
+export function addRows(
   tx: SqlServerProducerTransaction,
   names: Names,
-  given: readonly NewInboxRow[],
+  rows: readonly NewInboxRow[],
+  options: AddRowsOptions = {},
 ): Promise<boolean[]> {
-  const rows = given.map(toJson);
-  const added = new Set(await callRoutine(tx, names, 'inbox.add', JSON.stringify(rows)));
-  return rows.map(({ id }) => added.has(id));
+  return addThroughRoutine(rows, options, toJson, (json) => callRoutine(tx, names, 'inbox.add', json));
 }

@@ -38,7 +38,7 @@ export function sqlServerInboxStore<Tx>(
 
     ingest: (rows) => ingestRows(source, names, rows),
     findRows: (lookup) => findRows(source, names, lookup),
-    add: ({ executor }, rows) => addRows(executor, names, rows),
+    add: ({ executor }, rows, options) => addRows(executor, names, rows, options),
 
     begin: (limits) => database.begin(limits),
     noteClaim: (lane) => noteClaim(source, names, lane),

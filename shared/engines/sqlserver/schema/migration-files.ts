@@ -6,6 +6,7 @@ export const migrationFiles = [
   '0004_upgrade.sql',
   '0005_routines.sql',
   '0006_limits.sql',
+  '0007_routine_locks.sql',
 ] as const;
 
 /** The schema version that this build works with. */

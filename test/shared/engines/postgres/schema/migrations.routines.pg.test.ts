@@ -25,7 +25,9 @@ import { until } from '../../../../support/until.ts';
 
 const db = await createMigratedDatabase();
 const [names, role] = [postgresNames(), `routines_${process.pid}`];
-const routines = migrationSteps(names).find(({ name }) => name === 'routines')?.text ?? '';
+const routines = migrationSteps(names)
+  .flatMap(({ name, text }) => (name === 'routines' ? text : []))
+  .join('\n');
 await db.pool.query(`CREATE ROLE ${role} LOGIN PASSWORD 'x'`);
 beforeEach(() =>
   db.pool.query(`DROP OWNED BY ${role}; TRUNCATE outbox_messages, inbox_messages, inbox_keys`),
@@ -76,7 +78,9 @@ test('every routine pins its search path', async () => {
   const { rows } = await db.pool.query('SELECT proconfig FROM pg_proc WHERE prosecdef AND proname ^@ $1', [
     'relaybox',
   ]);
-  expect(rows).toEqual(Array(3).fill({ proconfig: ['search_path=pg_catalog, pg_temp'] }));
+  expect(rows).toEqual(
+    Array(3).fill({ proconfig: expect.arrayContaining(['search_path=pg_catalog, pg_temp']) }),
+  );
 });
 
 test("the migration refuses another role's function of the same name", async () => {

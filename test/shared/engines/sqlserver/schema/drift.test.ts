@@ -21,7 +21,7 @@ test('everything that the migrations create under a guard is expected, with a co
 test('a dropped procedure is made again by its own step', () => {
   expect(about('[relaybox_cancel] is missing')).toMatchObject({
     when: "OBJECT_ID(N'[dbo].[relaybox_cancel]') IS NULL",
-    repair: [steps.find(({ name }) => name === 'cancel')?.text],
+    repair: [steps.findLast(({ name }) => name === 'cancel')?.text],
   });
 });
 

@@ -1,0 +1,25 @@
+import type { AddRowsOptions, NewInboxRow } from './store.ts';
+
+/**
+ * `InboxStore.add` through an engine's routine `relaybox_inbox_add`.
+ *
+ * @param storable fits a row to the engine's columns
+ * @param call runs the routine, and returns its ids
+ */
+export async function addThroughRoutine(
+  rows: readonly NewInboxRow[],
+  { alsoLock = [], differs }: AddRowsOptions,
+  storable: (row: NewInboxRow, n: number) => { readonly id: string },
+  call: (json: string) => Promise<readonly string[]>,
+): Promise<boolean[]> {
+  const keys = alsoLock.map(({ consumer, source, partitionKey }) => ({ consumer, source, partitionKey }));
+  const sent = rows.map(storable).map((row, n) => ({
+    ...row,
+    // A row's own id starts with the time, so never with an f.
+    ifDiffers: `f${row.id.slice(1)}`,
+    ...(n === 0 && keys.length > 0 && { alsoLock: keys }),
+  }));
+  const returned = new Set(await call(JSON.stringify(sent)));
+  for (const [n, row] of rows.entries()) if (returned.has(sent[n]?.ifDiffers ?? '')) differs?.(row);
+  return sent.map(({ id }) => returned.has(id));
+}
