@@ -66,6 +66,11 @@ export interface AttemptTools<Tx> {
 /** The work of an attempt. It returns how to end its transaction. */
 export type AttemptWork<Tx, T> = (tools: AttemptTools<Tx>) => Promise<Finish<T>>;
 
+/** The reason for a shutdown of one run, whose process goes on. */
+export class NotRenewed extends Error {
+  override readonly message = 'The lease could not be renewed';
+}
+
 const MAX_RERUNS = 3;
 const NO_START = "The type's rate had no room for the message any more";
 const LEASE_LOST = 'The lease was lost';
@@ -206,7 +211,7 @@ class Attempt<Tx, T> {
   #cutAfter(afterMs: number, end: (end: AttemptEnd<never>) => void): void {
     // A timer of more than 24 days would fire immediately.
     const ms = clampMs(afterMs);
-    const abort = (): void => this.#stop.abort(new Error(TIME_UP));
+    const abort = (): void => this.#stop.abort(new Error(interruption(this.#options)?.reason ?? TIME_UP));
     const cut = async (): Promise<void> => {
       const committing = this.#state === 'committing';
       this.#state = 'cut';
@@ -226,18 +231,24 @@ class Attempt<Tx, T> {
   }
 
   #outOfTime(): AttemptEnd<never> {
-    return this.#endedInside() ?? { kind: 'failure', failure: whyCut(this.#options, this.#thrown) };
+    const failure = interruption(this.#options) ?? whyCut(this.#options, this.#thrown);
+    return this.#endedInside() ?? { kind: 'failure', failure };
   }
+}
+
+/** What stops the work before its time is up, if anything does. */
+function interruption({ signal, leaseLost }: AttemptOptions<unknown>): AttemptFailure | undefined {
+  if (!signal.aborted) return leaseLost?.aborted ? { cause: 'cut short', reason: LEASE_LOST } : undefined;
+  if (signal.reason instanceof NotRenewed || signal.reason instanceof Halt)
+    return { cause: 'shutdown', reason: signal.reason.message };
+  return { cause: 'shutdown', reason: leaseLost?.aborted ? LEASE_LOST : 'The process is shutting down' };
 }
 
 /** Ignores what the work threw after it was asked to stop, except `Unavailable`, which means that a service hung. */
 function whyCut(
-  { fullTime, limitMs, signal, leaseLost }: AttemptOptions<unknown>,
+  { fullTime, limitMs }: AttemptOptions<unknown>,
   thrown: AttemptFailure | undefined,
 ): AttemptFailure {
-  if (signal.aborted)
-    return { cause: 'shutdown', reason: leaseLost?.aborted ? LEASE_LOST : 'The process is shutting down' };
-  if (leaseLost?.aborted) return { cause: 'cut short', reason: LEASE_LOST };
   if (!fullTime) return { cause: 'cut short', reason: 'The invocation ran out of time' };
   const seconds = Math.round(limitMs / 100) / 10;
   if (thrown?.cause === 'service down')

@@ -3,6 +3,7 @@ import { type Instant, instant, since } from '../../core/deadline.ts';
 import { defaults } from '../../core/defaults.ts';
 import { errorText } from '../../core/error-text.ts';
 import type { Logger } from '../../core/telemetry.ts';
+import { NotRenewed } from '../attempt/attempt.ts';
 import type { ClaimedInboxMessage, FullInboxStore } from '../store/store.ts';
 
 /** A signal that is aborted once one of the messages' leases is gone. Ask for it just before they start. */
@@ -41,7 +42,7 @@ export function renewedLeases(
       const ageMs = since(renewed);
       clearTimeout(timer);
       if (ageMs < leaseMs / 2) timer = setTimeout(checkAge, leaseMs / 2 - ageMs);
-      else expiring.abort(new Error('The lease could not be renewed'));
+      else expiring.abort(new NotRenewed());
       if (ageMs >= leaseMs * 0.75) for (const lease of leases.values()) lease.abort();
     }
 
