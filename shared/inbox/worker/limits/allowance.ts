@@ -18,8 +18,9 @@ export const RESERVE_MS = 5_000;
 const SWAP_TRIES = 10;
 
 /**
- * One run's share of a type's `rate`. It reserves starts before a claim, and then replaces the reservation with the
- * times at which the handler was really called. What it did not use is free again at once.
+ * One run's share of a type's `rate`. It takes an option on starts before a claim, reserves one for each message that
+ * the claim brings, and then replaces the reservation with the times at which the handler was really called. What it did
+ * not use is free again at once. So a worker that dies uses up only the starts of messages that it had claimed.
  */
 export class Allowance {
   readonly #store: Store;
@@ -34,6 +35,8 @@ export class Allowance {
   #claiming = 0;
   /** What is left of the reservation. Undefined until the log has been written once. */
   #reserved: { count: number; readonly until: Deadline } | undefined;
+  /** How many further starts the log keeps free for a claim. */
+  #option = 0;
   #syncs: Promise<unknown> = Promise.resolve();
   #granted = 0;
   #waitMs = 0;
@@ -59,11 +62,12 @@ export class Allowance {
     try {
       this.#claiming = limit;
       await this.#sync();
-      this.#granted = Math.max(0, Math.min(limit, this.#left() - this.#unstarted.size));
+      this.#granted = this.#option;
       this.#claiming = this.#granted;
-      const result =
-        this.#claiming > 0 ? await this.#store.claim({ ...request, limit: this.#claiming }) : undefined;
-      for (const message of result?.messages ?? []) this.#unstarted.add(message);
+      if (this.#granted === 0) return undefined;
+      const result = await this.#store.claim({ ...request, limit: this.#granted });
+      this.#claiming = 0;
+      await this.#reserve(result.messages);
       return result;
     } finally {
       this.#claiming = 0;
@@ -71,9 +75,19 @@ export class Allowance {
     }
   }
 
+  /** Reserves another start for those of the messages that have had one, as in a half of a failed batch. False if there is no room. */
+  async cover(messages: readonly ClaimedInboxMessage[]): Promise<boolean> {
+    const started = messages.filter((message) => !this.#unstarted.has(message));
+    if (started.length === 0) return true;
+    await this.#reserve(started);
+    if (this.#left() >= this.#unstarted.size) return true;
+    this.forget(started);
+    return false;
+  }
+
   /**
-   * Call it right before the handler. A message counts once per claim. Resolves to false if its reservation ran out
-   * and could not be renewed.
+   * Call it right before the handler. A rerun after a deadlock does not count again. Resolves to false if the
+   * reservation ran out and could not be renewed.
    */
   async start(messages: readonly ClaimedInboxMessage[]): Promise<boolean> {
     const fresh = messages.filter((message) => this.#unstarted.has(message));
@@ -96,13 +110,20 @@ export class Allowance {
     await this.#syncs;
   }
 
+  /** If this fails, `start` tries again. */
+  async #reserve(messages: readonly ClaimedInboxMessage[]): Promise<void> {
+    for (const message of messages) this.#unstarted.add(message);
+    if (this.#left() < this.#unstarted.size) await this.#sync().catch(() => undefined);
+  }
+
   #left(): number {
     return this.#reserved && this.#reserved.until.remainingMs() > 0 ? this.#reserved.count : 0;
   }
 
   /** Saves the starts and gives back what is not needed, in the background. If that fails, the reservation covers them. */
   #tidy(): void {
-    const needed = () => this.#unsaved.length > 0 || this.#left() > this.#unstarted.size + this.#claiming;
+    const needed = () =>
+      this.#unsaved.length > 0 || this.#left() > this.#unstarted.size || this.#option > this.#claiming;
     this.#syncs = this.#syncs.then(() => (needed() ? this.#exchange() : undefined)).catch(() => undefined);
   }
 
@@ -112,7 +133,7 @@ export class Allowance {
     return sync;
   }
 
-  /** Saves the starts so far, and reserves one for each message that is claimed or about to be. */
+  /** Saves the starts so far, reserves one for each claimed message, and takes an option for the claim under way. */
   async #exchange(): Promise<void> {
     for (let tries = 0; tries < SWAP_TRIES; tries++) {
       // The database reads its clock later than this. So a start is never dated early, and our reservation ends first.
@@ -121,12 +142,14 @@ export class Allowance {
       const log = new StartLog(stored, this.#rate);
       const saving = this.#unsaved.length;
       for (const at of this.#unsaved) log.record(stored.nowMs + at - asked);
-      const count = log.reserve(this.#owner, this.#unstarted.size + this.#claiming, RESERVE_MS);
+      const count = log.reserve(this.#owner, this.#unstarted.size, RESERVE_MS);
+      const option = log.option(this.#owner, this.#claiming, RESERVE_MS);
       this.#waitMs = log.waitMs();
       // The first write is never skipped: it shows that the type has a handler, and with which rate.
-      if (count === 0 && saving === 0 && this.#reserved?.count === 0) return;
+      if (count + option + saving + this.#option === 0 && this.#reserved?.count === 0) return;
       if (!(await this.#store.swapStarts(this.#lane, stored.log, log.text()))) continue;
       this.#unsaved.splice(0, saving);
+      this.#option = option;
       this.#reserved = { count: Math.max(0, count - this.#unsaved.length), until };
       return;
     }

@@ -19,7 +19,8 @@ const SLICES = 50;
  * twice the limit through in one window.
  *
  * A reservation counts from the last moment at which it may be used. So the limit holds if its owner dies, and an owner
- * that lives replaces it with the real starts.
+ * that lives replaces it with the real starts. An option keeps starts free during a claim. No start is made under it, so
+ * it lapses without counting for a window.
  */
 export class StartLog {
   readonly rate: Rate;
@@ -59,8 +60,18 @@ export class StartLog {
   /** Replaces the owner's reservation. Returns its new size, which is `wanted` or what is free. */
   reserve(owner: string, wanted: number, forMs: number): number {
     this.#entries = this.#entries.filter(([, , other]) => other !== owner);
+    return this.#take(owner, wanted, forMs);
+  }
+
+  /** Adds an option on up to `wanted` free starts, until `forMs` from now or the owner's next reservation. Returns its size. */
+  option(owner: string, wanted: number, forMs: number): number {
+    // Dated back by a window, so that every release reads it as an entry that is about to expire.
+    return this.#take(owner, wanted, forMs - this.#windowMs);
+  }
+
+  #take(owner: string, wanted: number, afterMs: number): number {
     const count = Math.max(0, Math.min(wanted, this.rate.max - this.used));
-    if (count > 0) this.#entries.push([Math.ceil(this.#nowMs + forMs), count, owner]);
+    if (count > 0) this.#entries.push([Math.ceil(this.#nowMs + afterMs), count, owner]);
     return count;
   }
 

@@ -31,6 +31,14 @@ test('an abandoned reservation counts for a window after its end', () => {
   expect([freeAt(14_999), freeAt(15_000)]).toEqual([0, 2]);
 });
 
+test('an abandoned option keeps its starts free until its end, and counts no longer', () => {
+  const rate = { max: 2, perSeconds: 86_400 };
+  const first = new StartLog({ log: null, nowMs: 0 }, rate);
+  expect(first.option('dead', 5, 5_000)).toBe(2);
+  const freeAt = (nowMs: number) => new StartLog({ log: first.text(), nowMs }, rate).reserve('other', 5, 0);
+  expect([first.waitMs(), freeAt(4_999), freeAt(5_000)]).toEqual([5_000, 0, 2]);
+});
+
 test.each(['', 'text', '{"entries":7}'])('the unreadable log %j starts again', (log) => {
   expect(new StartLog({ log, nowMs: 0 }, { max: 1, perSeconds: 1 }).reserve('a', 1, 0)).toBe(1);
 });
