@@ -36,7 +36,7 @@ export interface SettleStatements {
 export const ON_FAILED_TRIES = 3;
 
 /** A throttled batch comes back as a batch. After this many throttles in a row, one message may be the cause. */
-const BATCH_THROTTLES = 3;
+export const BATCH_THROTTLES = 3;
 
 /** Whether a message's past sets it apart from a batch. */
 export function hasFailedBefore(lastError: unknown, throttles = 0): boolean {

@@ -34,6 +34,8 @@ export class JobRunner<Payload, Tx> {
   #parts: Job[];
   /** Why the batch was halved. It is cleared once a part has ended without a commit. */
   #unexplained: string | undefined;
+  /** The wait that the previous part asked for, if it was a single message. */
+  #askedToWait: number | undefined;
   #allCommitted = true;
 
   constructor(settings: HandleSettings<Payload, Tx>, run: Run, lane: LaneState, source: JobSource, job: Job) {
@@ -47,14 +49,15 @@ export class JobRunner<Payload, Tx> {
 
   /** Resolves to true if all of the job has committed. Other outcomes are queued in the settler. */
   async finish(): Promise<boolean> {
+    const { allowance } = this.#lane;
     for (let part = this.#parts.shift(); part; part = this.#parts.shift()) {
-      const stopped = this.#stopped();
-      if (stopped || !this.#hasTime()) {
-        this.#giveBack([part, ...this.#parts].flat(), stopped);
+      if (!this.#mayGoOn() || (allowance && !((await allowance.cover(part)) && this.#mayGoOn()))) {
+        this.#giveBack([part, ...this.#parts].flat());
         return false;
       }
       const end = await this.#attempt(part);
       if (end.kind !== 'failure') {
+        this.#askedToWait = undefined;
         if (end.kind === 'committed') this.#succeed(part, end.value);
         else this.#lose(part);
         continue;
@@ -92,6 +95,7 @@ export class JobRunner<Payload, Tx> {
           move satisfies never;
       }
       this.#leave(part);
+      this.#waitIfAskedTwice(move === 'retry' ? failure.retryAfterSeconds : undefined, failure.reason);
     }
     return this.#allCommitted;
   }
@@ -103,13 +107,15 @@ export class JobRunner<Payload, Tx> {
     return throttle.held || watch.outages !== this.#source.claim.outages;
   }
 
-  #hasTime(): boolean {
-    return this.#run.fits(this.#source.claim.leftMs(), this.#lane.durations.slowestMs ?? 0);
+  #mayGoOn(): boolean {
+    return (
+      !this.#stopped() && this.#run.fits(this.#source.claim.leftMs(), this.#lane.durations.slowestMs ?? 0)
+    );
   }
 
-  /** If time ran out during the halving, the same batch would fail again. So its messages come back one by one. */
-  #giveBack(messages: readonly ClaimedInboxMessage[], stopped: boolean): void {
-    if (stopped || this.#unexplained === undefined) this.#lane.settler.release(messages);
+  /** If the halving ran out of time or of starts, the same batch would fail again. So its messages come back one by one. */
+  #giveBack(messages: readonly ClaimedInboxMessage[]): void {
+    if (this.#stopped() || this.#unexplained === undefined) this.#lane.settler.release(messages);
     else this.#separate(messages, this.#unexplained);
   }
 
@@ -162,6 +168,13 @@ export class JobRunner<Payload, Tx> {
     this.#allCommitted = false;
   }
 
+  /** Two single messages in a row that ask to wait speak for their service, so the rest of the batch waits as long. */
+  #waitIfAskedTwice(seconds: number | undefined, reason: string): void {
+    if (seconds !== undefined && this.#askedToWait !== undefined)
+      this.#separate(this.#parts.splice(0).flat(), reason, Math.max(seconds, this.#askedToWait));
+    this.#askedToWait = seconds;
+  }
+
   async #tradeSlot(part: Job, reason: string): Promise<void> {
     if (!(await this.#run.slots.trade(reason))) this.#run.loseDatabase(reason);
     this.#parts.unshift(part);
@@ -182,10 +195,9 @@ export class JobRunner<Payload, Tx> {
   }
 
   /** Writes a failure that costs no attempt. A message that has failed before is never packed with others. */
-  #separate(messages: readonly ClaimedInboxMessage[], why: string): void {
+  #separate(messages: readonly ClaimedInboxMessage[], why: string, retryInSeconds = 0): void {
     const reason = `Its batch of ${this.#size} messages failed. ${why}`;
-    for (const message of messages)
-      this.#lane.settler.add({ message, reason, retryInSeconds: 0, refund: true });
+    for (const message of messages) this.#lane.settler.add({ message, reason, retryInSeconds, refund: true });
   }
 
   async #hold(part: Job, failure: AttemptFailure): Promise<void> {

@@ -3,12 +3,14 @@ import { errorText } from '../../../core/error-text.ts';
 import type { Telemetry } from '../../../core/telemetry.ts';
 import type { AttemptFailure } from '../../attempt/causes.ts';
 import { keyOf } from '../../store/keys.ts';
+import { BATCH_THROTTLES } from '../../store/settle.ts';
 import type { FailedHandling, FullInboxStore, InboxLane } from '../../store/store.ts';
 import type { Job } from '../jobs.ts';
 
 interface ThrottleOptions extends InboxLane {
   readonly store: Pick<FullInboxStore, 'throttle' | 'secondsToNextDue'>;
   readonly telemetry: Telemetry;
+  readonly batched?: true | undefined;
 }
 
 /** A message that steps aside waits at least this much longer than the others, who may need a wake and a cold start. */
@@ -56,7 +58,9 @@ export class Throttle {
       const aside = othersWait ? earlier * Math.max(seconds, STEP_ASIDE_SECONDS) : 0;
       // The stored hold already delays the message. With no wait of its own, it runs as soon as an operator ends the hold.
       const retryInSeconds = stored && aside === 0 ? 0 : seconds + aside;
-      const throttles = othersWait || job.length > 1 ? earlier + 1 : Math.max(earlier, 1);
+      // A lower count would let a message that has failed before rejoin a batch.
+      const least = this.#options.batched && message.failedBefore ? BATCH_THROTTLES : 1;
+      const throttles = Math.max(least, othersWait || job.length > 1 ? earlier + 1 : earlier);
       return { message, reason, stack, retryInSeconds, throttles, refund: true };
     });
   }
