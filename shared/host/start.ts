@@ -2,6 +2,7 @@
 import * as v from 'valibot';
 import { text, whole } from '../core/input.ts';
 import type { AdminEngine } from '../engines/common/admin.ts';
+import { Quiet, Seat } from '../inbox/worker/quiet.ts';
 import type { InboxHandlerFunction } from '../lambda/functions/inbox-handler.ts';
 import { type IngestFunctionOptions, ingestFor, ingestRules } from '../lambda/functions/ingest.ts';
 import { type MaintainFunctionOptions, maintainFor } from '../lambda/functions/maintain.ts';
@@ -90,11 +91,21 @@ const handlers = v.custom((given) => {
  * import { handler as orderPlaced } from './functions/order-placed.ts';
  * await startHandlers({ handlers: { orderPlaced }, healthPort: 8080 });
  */
-export async function startHandlers(options: HandlersHostOptions): Promise<Host> {
+export function startHandlers(options: HandlersHostOptions): Promise<Host> {
+  return startHandlersIn(new Quiet(), options);
+}
+
+/** Starts handlers that stand still while any handler of this `Quiet` runs a message alone. */
+export async function startHandlersIn(quiet: Quiet, options: HandlersHostOptions): Promise<Host> {
   checkOptions('startHandlers', options, { ...hostRules, handlers }, ['handlers']);
-  const tasks = Object.entries(options.handlers).map(([name, handler]) =>
-    polling(`handler ${name}`, handler),
-  );
+  const tasks = Object.entries(options.handlers).map(([name, handler]): Task => {
+    const [task, seat] = [polling(`handler ${name}`, handler), new Seat(quiet)];
+    return {
+      ...task,
+      run: (turn) => seat.take(() => task.run(turn), turn.signal),
+      end: () => seat.leaveLine(),
+    };
+  });
   return await startHost(tasks, options);
 }
 

@@ -27,6 +27,8 @@ export interface Turn {
 export interface Task {
   readonly name: string;
   run(turn: Turn): Promise<boolean>;
+  /** Called after the last turn. */
+  end?(): void;
 }
 
 interface Timing {
@@ -51,7 +53,7 @@ export class Worker {
   constructor(task: Task, timing: Timing, signal: AbortSignal) {
     this.name = task.name;
     this.#signal = signal;
-    this.ended = this.#loop(task, timing);
+    this.ended = this.#loop(task, timing).then(task.end);
   }
 
   get state(): WorkerState {

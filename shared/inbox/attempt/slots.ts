@@ -31,10 +31,6 @@ export class Slots {
     return this.#waiting.length === 0;
   }
 
-  get idle(): boolean {
-    return this.#running === 0;
-  }
-
   /** Runs a job when a slot is free. Jobs start in the order in which they were given. */
   async run<Result>(job: () => Promise<Result>): Promise<Result> {
     if (this.free > 0) this.#running++;

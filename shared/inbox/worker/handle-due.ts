@@ -66,13 +66,13 @@ export async function handleDue<Payload, Tx>(
   };
 }
 
-/** The lane that claims now, if any. It goes to the back of the queue. */
+/** The lane that claims now, if any. One that waits for quiet is asked first. It goes to the back of the queue. */
 function takeTurn<Payload, Tx>(queue: LaneRunner<Payload, Tx>[]): LaneRunner<Payload, Tx> | undefined {
-  for (const [place, lane] of queue.entries()) {
+  for (const lane of queue.toSorted((a, b) => Number(b.needsQuiet) - Number(a.needsQuiet))) {
     const turn = lane.turn();
     if (turn === 'wait') return undefined;
     if (turn === 'pass') continue;
-    queue.push(...queue.splice(place, 1));
+    queue.push(...queue.splice(queue.indexOf(lane), 1));
     return lane;
   }
   return undefined;

@@ -1,8 +1,9 @@
 import { Deadline, type Instant, instant } from '../../core/deadline.ts';
 import { errorText } from '../../core/error-text.ts';
+import { needsOwnTransaction } from '../store/keys.ts';
 import type { ClaimResult } from '../store/store.ts';
 import { ClaimRunner } from './claim-runner.ts';
-import { type Capacity, claimSize, claimsAhead } from './claim-size.ts';
+import { type Capacity, claimSize, claimsAhead, surplusOf } from './claim-size.ts';
 import { Durations } from './durations.ts';
 import type { LaneState, Leased } from './lane-state.ts';
 import { Allowance } from './limits/allowance.ts';
@@ -20,6 +21,8 @@ import { POLL_MS, Supply } from './supply.ts';
  */
 export type Turn = 'claim' | 'wait' | 'pass';
 
+const PROBE_WAITS = 'The probe message lost a lease before, so it waits until it can run alone';
+
 /** Decides when one type claims during a run, and makes its claims. A `ClaimRunner` handles each of them. */
 export class LaneRunner<Payload, Tx> {
   readonly #settings: HandleSettings<Payload, Tx>;
@@ -27,8 +30,8 @@ export class LaneRunner<Payload, Tx> {
   readonly #state: LaneState;
   /** How long the latest claim's lease can be trusted. */
   #lease = Deadline.in(0);
-  /** The last claim found a message that must run alone, and the next one may too. */
-  #needsQuiet = false;
+  /** The type's backlog consists of messages that no batch may hold. */
+  #singly = false;
   /** A probe message is running. */
   #probing = false;
 
@@ -62,11 +65,16 @@ export class LaneRunner<Payload, Tx> {
     return this.hasWork && this.#couldStart();
   }
 
+  /** True if the lane has given back a message that must run alone. */
+  get needsQuiet(): boolean {
+    return this.#run.seat.waitingType === this.#settings.messageType;
+  }
+
   /** Answers whether this lane may claim now. */
   turn(): Turn {
     const { supply } = this.#state;
     if (!supply.wantsClaim || !this.#couldStart()) return 'pass';
-    if (this.#needsQuiet) return this.#run.busy ? 'wait' : 'claim';
+    if (this.needsQuiet) return this.#run.busy ? 'wait' : 'claim';
     const ahead = supply.backlog && claimsAhead(this.#settings, this.#capacity(this.#lease));
     return this.#run.hasRoom(ahead) ? 'claim' : 'wait';
   }
@@ -83,16 +91,19 @@ export class LaneRunner<Payload, Tx> {
     // Our deadline starts before the database's lease does, so it ends first.
     const lease = keepLeased ? deadline : Deadline.in(leaseMs - marginMs);
     const { outages } = this.#state.watch;
-    const { busy } = this.#run;
-    try {
-      const claim = await this.#take(lease);
-      if (claim && claim.messages.length > 0) void this.#handle({ ...claim, outages }, lease, asked);
-    } catch (error) {
+    const run = this.#run;
+    const { busy } = run;
+    run.open();
+    const claim = await this.#take(lease).catch((error: unknown) => {
       // Running messages may hold all the connections there are, so a failed claim does not end a busy run.
       if (busy) telemetry.logger.warn('A claim failed', { messageType, reason: errorText(error) });
-      else this.#run.breakOff(error);
+      else run.breakOff(error);
       this.#state.supply.claimFailed();
-    }
+    });
+    const admitted = run.seat.admit(messageType, claim?.alone === true && claim.messages.length > 0);
+    if (!claim || claim.messages.length === 0) run.close();
+    else if (admitted) void this.#finish(claim, this.#handle({ ...claim, outages }, lease, asked));
+    else void this.#finish(claim, this.#giveBack(claim, lease));
   }
 
   /** Ends the lane's run. Resolves once other workers can see what it has used of the rate. */
@@ -119,7 +130,7 @@ export class LaneRunner<Payload, Tx> {
     const { tally } = this.#run;
     const { supply, allowance, watch } = this.#state;
     const policy = { onFailedKey, hasOnFailed, maxRetries };
-    const limit = claimSize(this.#settings, this.#capacity(lease));
+    const limit = claimSize(this.#settings, this.#capacity(lease), this.#singly);
     const size = { limit, maxBytes, ...(batched && { perKey: batchSize }) };
     const request = { consumer, messageType, leaseMs, rate, ...size, ...policy };
     supply.claimBegins();
@@ -130,7 +141,6 @@ export class LaneRunner<Payload, Tx> {
       return undefined;
     }
     supply.claimEnded(claim, allowance?.granted ?? limit);
-    this.#needsQuiet = claim.alone;
     watch.noteClaim(claim);
     tally.add('claimed', this.#settings, claim.messages.length);
     if (claim.exhausted) tally.failure(claim.exhausted, policy);
@@ -147,33 +157,46 @@ export class LaneRunner<Payload, Tx> {
     if ((await store.secondsToNextDue({ consumer, messageType })) === 0) this.#state.supply.waitForRate(free);
   }
 
-  /** Keeps a claim open until its outcomes are written. Never rejects. */
+  /** Runs the claim's messages, except those that would wait too long for a slot. */
   async #handle(claim: Omit<Leased, 'leftMs' | 'leaseLost'>, lease: Deadline, asked: Instant): Promise<void> {
-    const run = this.#run;
     const { keepLeased } = this.#settings;
     const { settler, allowance } = this.#state;
+    const surplus = new Set(surplusOf(claim.messages, this.#settings, this.#capacity(lease)));
+    const messages = claim.messages.filter((message) => !surplus.has(message));
     const handle = (leaseLost?: LeaseSignal) => {
-      const leased = { ...claim, leaseLost, leftMs: () => this.#leftMs(lease) };
-      return new ClaimRunner(this.#settings, run, this.#state, leased).handle();
+      const leased = { ...claim, messages, leaseLost, leftMs: () => this.#leftMs(lease) };
+      return new ClaimRunner(this.#settings, this.#run, this.#state, leased).handle();
     };
-    const crowded = claim.alone && !run.slots.idle;
     this.#lease = lease;
     this.#probing = claim.probe !== undefined;
-    run.open(claim);
-    try {
-      // A message that must run alone goes back, so that another worker can take it while these slots empty.
-      if (crowded) settler.release(claim.messages);
-      else await (keepLeased ? keepLeased(claim.messages, asked, handle) : handle());
-      await settler.written();
-    } catch (error) {
-      run.breakOff(error);
-    }
-    allowance?.forget(claim.messages);
+    this.#singly = surplus.size > 0 || (this.#singly && messages.every(needsOwnTransaction));
+    settler.release([...surplus]);
+    allowance?.forget([...surplus]);
+    await (keepLeased ? keepLeased(messages, asked, handle) : handle());
+  }
+
+  /** A message that must run alone goes back, so that another worker can take it while the slots here empty. */
+  async #giveBack({ messages, probe }: ClaimResult, lease: Deadline): Promise<void> {
+    const { store, consumer, messageType } = this.#settings;
+    this.#lease = lease;
+    this.#state.settler.release(messages);
+    this.wake();
+    if (probe === undefined) return;
+    // The probe is due again at once, or the claim that gets the quiet would find nothing.
+    const outage = { failures: probe.failures + 1, reason: PROBE_WAITS, retryInSeconds: 0 };
+    await store.markUnavailable({ consumer, messageType }, outage);
+  }
+
+  /** Keeps a claim open until its outcomes are written. Never rejects. */
+  async #finish({ messages, probe }: ClaimResult, work: Promise<void>): Promise<void> {
+    const run = this.#run;
+    const { settler, allowance } = this.#state;
+    await work.catch((error: unknown) => run.breakOff(error));
+    await settler.written();
+    allowance?.forget(messages);
     if (settler.error !== undefined) run.loseDatabase(settler.error);
-    if (claim.probe) this.#probing = false;
-    run.close(claim);
-    if (crowded) this.wake();
-    else run.changed();
+    if (probe) this.#probing = false;
+    run.close();
   }
 
   #capacity(lease: Deadline): Capacity {

@@ -1,7 +1,7 @@
 import { defaults } from '../../core/defaults.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
 import { fits, isFullTime, Slots } from '../attempt/slots.ts';
-import type { ClaimResult } from '../store/store.ts';
+import { Seat } from './quiet.ts';
 import { Tally } from './tally.ts';
 
 /**
@@ -16,6 +16,7 @@ import { Tally } from './tally.ts';
 export class Run {
   readonly tally: Tally;
   readonly slots: Slots;
+  readonly seat = Seat.current();
   /** Takes the types that became due in a key. */
   readonly onNextTypes: (types: readonly string[]) => void;
   /** The time that the run's first message had. A new invocation would give a message no more. */
@@ -23,8 +24,6 @@ export class Run {
   #unavailable: string | undefined;
   #thrown: { readonly error: unknown } | undefined;
   #openClaims = 0;
-  /** A message is running that must have nothing beside it. */
-  #alone = false;
   #limited = false;
   #onChange: (() => void) | undefined;
 
@@ -44,18 +43,18 @@ export class Run {
     return this.#limited;
   }
 
-  /** True while a claim has messages whose outcomes are not written yet. */
+  /** True while a claim is under way, or has messages whose outcomes are not written yet. */
   get busy(): boolean {
     return this.#openClaims > 0;
   }
 
   get allowsClaims(): boolean {
-    return this.#unavailable === undefined && this.#thrown === undefined;
+    return this.#unavailable === undefined && this.#thrown === undefined && this.seat.mayClaim;
   }
 
   /** True if a claim can go beside the open ones. With `ahead`, it needs no free slot, as long as no job waits for one. */
   hasRoom(ahead: boolean): boolean {
-    return !this.#alone && (this.slots.free > 0 || (ahead && this.slots.caughtUp));
+    return this.slots.free > 0 || (ahead && this.slots.caughtUp);
   }
 
   /** True if a job may start with this much time. */
@@ -79,14 +78,16 @@ export class Run {
     this.#limited = true;
   }
 
-  open({ alone }: ClaimResult): void {
+  /** Call it before a claim is sent. */
+  open(): void {
     this.#openClaims++;
-    this.#alone ||= alone;
+    this.seat.open();
   }
 
-  close({ alone }: ClaimResult): void {
+  close(): void {
     this.#openClaims--;
-    if (alone) this.#alone = false;
+    this.seat.close();
+    this.changed();
   }
 
   /** Lets nothing more start. The first reason is the one that the run reports. */

@@ -29,3 +29,24 @@ test.each([
     expect(claim.mock.settledResults.map(({ value }) => value.messages.length)).toEqual(sizes);
   },
 );
+
+test('a batch handler holds no more messages that run singly than start within ten seconds', async () => {
+  await ingest(12);
+  await db.update('inbox', { last_error: 'requeued' }, {});
+  const skip = stopClock();
+  const [claim, release] = [vi.fn(db.inbox.claim), vi.fn(db.inbox.release)];
+  const leased: number[] = [];
+  const handler = async () => {
+    await Promise.all(release.mock.results.map(({ value }) => value));
+    leased.push(await db.count('inbox', { state: 1 }));
+    skip(20_000);
+  };
+  const options = { batched: true, parallelism: 1, deadline: Deadline.in(900_000) };
+  await handlingOn(db).handlerOf({ ...db.inbox, claim, release })(handler, options);
+  expect(leased).toEqual(Array(12).fill(1));
+  expect(claim.mock.settledResults.map(({ value }) => value.messages.length)).toEqual([
+    12,
+    ...Array(11).fill(1),
+    0,
+  ]);
+});

@@ -1,0 +1,102 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { EventEmitter, once } from 'node:events';
+
+const seats = new AsyncLocalStorage<Seat>();
+
+/**
+ * Lets a message that lost its lease run with nothing beside it. If it kills the process again, every claim that is
+ * under way loses an attempt, so all the handlers of a host share one `Quiet`. On Lambda, each run has its own.
+ *
+ * | state    | who may claim                               | what ends it                                      |
+ * |----------|---------------------------------------------|---------------------------------------------------|
+ * | shared   | every seat                                  | a claim finds such a message                      |
+ * | draining | the first seat in line, once the others end | the last seat in line makes its claim             |
+ * | alone    | no seat                                     | the message's outcome is written                  |
+ */
+export class Quiet {
+  /** The seats that gave such a message back, in order, each with the message's type. */
+  readonly line = new Map<Seat, string>();
+  readonly changes = new EventEmitter().setMaxListeners(0);
+  /** Claims that are sent, or whose outcomes are not written yet. */
+  claims = 0;
+  alone = false;
+}
+
+/** One handler function's place in a `Quiet`. On a host it lasts from run to run. */
+export class Seat {
+  readonly #quiet: Quiet;
+  /** This seat's share of `Quiet.claims`. */
+  #claims = 0;
+  #hasClaimed = false;
+
+  constructor(quiet = new Quiet()) {
+    this.#quiet = quiet;
+  }
+
+  /** The seat that a host has given this run, or else one with no neighbours. */
+  static current(): Seat {
+    return seats.getStore() ?? new Seat();
+  }
+
+  /** The type that is to claim next, once no other claim is open. */
+  get waitingType(): string | undefined {
+    return this.#quiet.line.get(this);
+  }
+
+  get mayClaim(): boolean {
+    const { line, claims, alone } = this.#quiet;
+    const [first] = line.keys();
+    return !alone && (first === undefined || (first === this && claims === this.#claims));
+  }
+
+  /** Call it before a claim is sent. */
+  open(): void {
+    this.#hasClaimed = true;
+    this.#claims++;
+    this.#quiet.claims++;
+  }
+
+  /**
+   * Call it with each claim's answer. Returns false if its message must run alone and cannot yet. The seat then stands
+   * in line, and the message must go back.
+   */
+  admit(messageType: string, alone: boolean): boolean {
+    const crowded = alone && this.#quiet.claims > 1;
+    if (crowded) this.#quiet.line.set(this, messageType);
+    else {
+      this.#quiet.alone = alone;
+      this.leaveLine();
+    }
+    return !crowded;
+  }
+
+  /** Call it once the claim's outcomes are written. */
+  close(): void {
+    this.#claims--;
+    this.#quiet.claims--;
+    this.#quiet.alone = false;
+    this.#quiet.changes.emit('change');
+  }
+
+  leaveLine(): void {
+    if (this.#quiet.line.delete(this)) this.#quiet.changes.emit('change');
+  }
+
+  /**
+   * Starts a run once this seat may claim. A run ends when it may not, so waiting never uses up a handler's time.
+   * Resolves to true if the run may have ended for that reason.
+   */
+  async take(run: () => Promise<unknown>, stop: AbortSignal): Promise<boolean> {
+    let keepsPlace = false;
+    try {
+      while (!this.mayClaim) await once(this.#quiet.changes, 'change', { signal: stop });
+      this.#hasClaimed = false;
+      await seats.run(this, run);
+      keepsPlace = this.#hasClaimed;
+    } finally {
+      // A seat that does not use its turn would stop the others for good.
+      if (!keepsPlace) this.leaveLine();
+    }
+    return this.#quiet.alone || this.#quiet.line.size > 0;
+  }
+}
