@@ -96,7 +96,7 @@ async function toRows<Given, BoxRow extends Row>(
       const row = steps.toRow(steps.messages ? await steps.complete(steps.messages, given) : given);
       bytes += steps.bytesOf(row);
       refuseOver(sizes.addedBytes, bytes, 'messages', 'bytes of payload in one add');
-      rows.push(row);
+      rows.push(bytes > CHUNK_BYTES ? offHeap(row) : row);
     }
     return rows;
   } catch (error) {
@@ -104,6 +104,15 @@ async function toRows<Given, BoxRow extends Row>(
     const place = `message ${rows.length + 1} of ${messages.length}`;
     throw new MessageRefused(error.field, error.limit, `${error.actual} (${place})`);
   }
+}
+
+/**
+ * Keeps a payload as UTF-8 until it is read. On the heap, one wide character doubles a text's size, and a list would
+ * exhaust the heap before it reached its limit.
+ */
+function offHeap<BoxRow extends Row>({ payload, ...rest }: BoxRow): BoxRow {
+  const bytes = Buffer.from(payload);
+  return Object.defineProperty(rest, 'payload', { enumerable: true, get: () => bytes.toString() }) as BoxRow;
 }
 
 /** The rows of each round trip. */

@@ -1,5 +1,8 @@
 import { createHash, randomInt, randomUUID } from 'node:crypto';
+import { types } from 'node:util';
 import { MessageRefused } from '../core/errors.ts';
+import { warnOnce } from '../core/warn.ts';
+import { looksRounded } from './numbers.ts';
 
 const uuid = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/i;
 
@@ -36,16 +39,42 @@ export function newId(now: number = Date.now()): string {
 export function messageId(...parts: readonly (string | number)[]): string {
   if (parts.length === 0) throw new MessageRefused('id', 'built from at least one part', 'empty');
   const hash = createHash('sha256').update('relaybox message id\n');
-  for (const part of parts) {
+  for (const [index, part] of parts.entries()) {
     const text = String(part);
     // A lone surrogate or NaN would give many different keys the same id.
     if (!text.isWellFormed() || (typeof part === 'number' && !Number.isFinite(part))) {
       throw new MessageRefused('id', 'built from finite numbers and well-formed text', `built from ${text}`);
     }
+    const flaw = flawOf(part, text);
+    if (flaw)
+      warnOnce(
+        `Part ${index + 1} of messageId() is ${flaw}. Different messages can then share an id, and all but the first are dropped. Pass strings that tell them apart. That changes the ids, so a message that was already added counts as new.`,
+      );
     hash.update(`${Buffer.byteLength(text)}:${text}`);
   }
   const bytes = hash.digest().subarray(0, 16);
   bytes.writeUInt8(0x80 | (bytes.readUInt8(6) & 0x0f), 6);
   bytes.writeUInt8(0x80 | (bytes.readUInt8(8) & 0x3f), 8);
   return bytes.toString('hex').replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+}
+
+/** Why a part's text may not identify it. An object with a text of its own, such as a URL or an ObjectId, is fine. */
+function flawOf(part: unknown, text: string): string | undefined {
+  if (part === undefined || part === null) return text;
+  if (typeof part === 'number') return looksRounded(part) ? 'too large for a JavaScript number' : undefined;
+  if (typeof part === 'function') return 'a function';
+  if (typeof part !== 'object') return undefined;
+  if (types.isDate(part)) return 'a Date, whose text has no milliseconds and depends on the time zone';
+  if (Array.isArray(part)) return part.map((each) => flawOf(each, String(each))).find(Boolean);
+  if (Buffer.isBuffer(part)) return text.includes('\uFFFD') ? 'a Buffer that is not text' : undefined;
+  return /^\[object .*\]$/.test(text) ? `an object that reads as ${text}` : undefined;
+}
+
+/** `String(event.id)` and template strings turn a missing value into a word, which many messages then share. */
+export function warnOfMissingPart(id: unknown): void {
+  const found = typeof id === 'string' && /^(?:null|NaN)$|(?<![a-z\d])undefined$|\[object Object\]/.exec(id);
+  if (!found) return;
+  warnOnce(
+    `A message's id has "${found[0]}" in place of a value. Different messages can then share an id, and all but the first are dropped. Build the id from fields that every message has.`,
+  );
 }

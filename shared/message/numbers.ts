@@ -23,8 +23,26 @@ type Holder = Record<string, unknown>;
 
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
+/** The latest large numbers that `parseNumbers` returned. They are exact, or their reader chose to round them. */
+const vouched = new Set<number>();
+const MAX_VOUCHED = 100_000;
+
 /**
- * Like `JSON.parse`, but an integer that it would round becomes a string of its digits. Use it in a mapping.
+ * True for a number that looks like a 64-bit id after `JSON.parse`. A round quantity such as 1.5e18 does not, and
+ * neither does a number that JSON writes with an exponent.
+ */
+export function looksRounded(value: number): boolean {
+  return isLarge(value) && /^-?\d{12,}[1-9]0*$/.test(String(value)) && !vouched.has(value);
+}
+
+function vouchFor(value: number): void {
+  vouched.delete(value);
+  vouched.add(value);
+  if (vouched.size > MAX_VOUCHED) vouched.delete(vouched.values().next().value as number);
+}
+
+/**
+ * Like `JSON.parse`, but an integer that it would round becomes a string of its digits. Use it in a mapping or a webhook.
  * @example parseJson<{ id: string | number }>('{"id":9007199254740993}').id // '9007199254740993'
  */
 export function parseJson<Value = unknown>(text: string): Value {
@@ -44,10 +62,14 @@ export function parseNumbers(text: string, convert: (number: LargeNumber) => unk
     const { value, key, parent } = member;
     const twin = twins.get(parent?.value)?.[key];
     if (typeof value === 'object') twins.set(value, twin as Holder);
+    if (!isLarge(value)) continue;
+    const holder = parent?.value as Holder;
     // With an exponent the sender means an approximation, unless that is out of range too.
-    if (!isLarge(value) || (Number.isFinite(value) && /e/i.test(String(twin)))) continue;
-    const digits = String(twin).replace(/\.0+$/, '');
-    (parent?.value as Holder)[key] = convert({ digits, value, rounded: String(value) !== digits, member });
+    if (!Number.isFinite(value) || !/e/i.test(String(twin))) {
+      const digits = String(twin).replace(/\.0+$/, '');
+      holder[key] = convert({ digits, value, rounded: String(value) !== digits, member });
+    }
+    if (holder[key] === value) vouchFor(value);
   }
   return top[''];
 }

@@ -1,14 +1,30 @@
 import { MessageRefused } from '../core/errors.ts';
+import { warnOnce } from '../core/warn.ts';
 import { sizes } from './limits.ts';
+import { looksRounded } from './numbers.ts';
+
+interface SerialiseOptions {
+  /** Warns about integers that seem to have lost digits. A mapping has an exact check instead. */
+  readonly rounding?: boolean;
+  /** The limit that the caller will check. A payload far beyond it is refused before it can exhaust the memory. */
+  readonly maxBytes?: number;
+}
+
+/** Below this many characters a payload is serialised whole, so that its refusal can give the exact size. */
+const ALWAYS_MEASURED = 16 * 2 ** 20;
 
 /**
  * Serialises a payload for any transport. A `Date` becomes ISO text and a `bigint` a string of digits. Anything JSON
  * would silently lose, such as a Map's entries or NaN, is refused with its path.
  */
-export function serialisePayload(payload: unknown, field = 'payload'): string {
+export function serialisePayload(
+  payload: unknown,
+  field = 'payload',
+  options: SerialiseOptions = {},
+): string {
   let text: string | undefined;
   try {
-    text = JSON.stringify(payload, carrier(field));
+    text = JSON.stringify(payload, carrier(field, options));
   } catch (error) {
     if (error instanceof MessageRefused) throw error;
     const depth = error instanceof RangeError ? `, at most ${sizes.nesting} levels deep` : '';
@@ -44,9 +60,16 @@ export function nesting(json: string): number {
  * A replacer that tracks the path to the current member. It reads the original value from `this`, because `toJSON`
  * has already run on `value`.
  */
-function carrier(field: string): (this: unknown, key: string, value: unknown) => unknown {
+function carrier(
+  field: string,
+  { rounding, maxBytes = Infinity }: SerialiseOptions,
+): (this: unknown, key: string, value: unknown) => unknown {
   const holders: unknown[] = [];
   const names: string[] = [];
+  const most = Math.max(maxBytes, ALWAYS_MEASURED);
+  let characters = 0;
+  const warn = (key: string, warning: (path: string) => string) =>
+    warnOnce(warning(pathOf(field, holders, [...names, key]).replace(/\[\d+\]/g, '[]')));
   return function carry(key, value) {
     while (holders.length > 0 && holders.at(-1) !== this) {
       holders.pop();
@@ -55,13 +78,31 @@ function carrier(field: string): (this: unknown, key: string, value: unknown) =>
     if (typeof value === 'bigint') return value.toString();
     const loss = lossOf(this, key, value);
     if (loss) throw new MessageRefused(pathOf(field, holders, [...names, key]), loss.limit, loss.actual);
+    if (typeof value === 'string') characters += value.length;
+    if (characters > most)
+      throw new MessageRefused(field, `at most ${maxBytes} bytes`, `more than ${most} bytes`);
+    if (rounding && typeof value === 'number' && looksRounded(value)) warn(key, rounded);
     if (typeof value === 'object' && value !== null) {
+      if (wasBuffer(this, key, value)) warn(key, buffer);
       if (holders.length === sizes.nesting) throw new RangeError();
       holders.push(value);
       names.push(key);
     }
     return value;
   };
+}
+
+const rounded = (path: string) =>
+  `The integer at ${path} is too large for a JavaScript number, and has probably been rounded. Read the JSON with parseJson from 'relaybox', which keeps the digits, or pass a string or a bigint.`;
+
+const buffer = (path: string) =>
+  `The Buffer at ${path} is stored as {"type":"Buffer","data":[…]}. Pass parseJson(buffer.toString()) for JSON, buffer.toString() for text, or buffer.toString('base64') for bytes.`;
+
+function wasBuffer(holder: unknown, key: string, value: object): boolean {
+  return (
+    (value as { type?: unknown }).type === 'Buffer' &&
+    Buffer.isBuffer((holder as Record<string, unknown>)[key])
+  );
 }
 
 interface Loss {

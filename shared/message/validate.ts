@@ -41,7 +41,10 @@ export function toOutboxRow(
     id: idOf(message.id),
     destination: destinationOf(message.destination),
     messageType: textOf('messageType', message.messageType),
-    payload: serialisePayload(message.payload),
+    payload: serialisePayload(message.payload, 'payload', {
+      rounding: true,
+      maxBytes: known?.maxBytes ?? transports[known?.type ?? 'sqs'].maxBytes,
+    }),
     headers: headersOf(message.headers, added),
     correlationId: optionalText('correlationId', message.correlationId ?? inheritedCorrelationId),
     partitionKey: optionalText('partitionKey', message.partitionKey),

@@ -1,6 +1,7 @@
 import { ConfigurationError, MessageRefused } from '../core/errors.ts';
 import { tolerate } from '../core/names.ts';
 import { silent, type Telemetry } from '../core/telemetry.ts';
+import { warnOnce } from '../core/warn.ts';
 import { type Add, addAll, inheritedWith, oneOrMany, refuseOver } from '../message/add.ts';
 import type { Catalogue, NewMessageOf } from '../message/catalogue.ts';
 import { isUuid } from '../message/id.ts';
@@ -100,7 +101,7 @@ export function createOutbox<Tx, Messages extends Catalogue = Catalogue>(
       bytesOf: ({ payload }) => Buffer.byteLength(payload),
       checkTogether(rows) {
         span?.describe(rows);
-        refuseOneIdForTwo(rows);
+        checkSharedIds(rows);
         if (serializeKeys)
           refuseOver(sizes.lockedKeys, countKeys(rows), 'partitionKey', 'keys in one add with serializeKeys');
       },
@@ -158,18 +159,22 @@ function countKeys(rows: readonly OutboxRow[]): number {
   return new Set(keyed.map(({ destination, partitionKey }) => `${destination} ${partitionKey}`)).size;
 }
 
-/** The second destination would get `added: false`, and never receive the message. */
-function refuseOneIdForTwo(rows: readonly OutboxRow[]): void {
-  const destinations = new Map<string, string>();
-  for (const { id, destination } of rows) {
-    const first = destinations.get(id) ?? destination;
-    if (first !== destination) {
+/** The second of two messages with one id gets `added: false`. For another destination, that is never meant. */
+function checkSharedIds(rows: readonly OutboxRow[]): void {
+  const firsts = new Map<string, OutboxRow>();
+  for (const row of rows) {
+    const first = firsts.get(row.id);
+    if (!first) firsts.set(row.id, row);
+    else if (first.destination !== row.destination) {
       throw new MessageRefused(
         'id',
         'different for each destination (pass the destination to messageId() too)',
-        `${id} for both ${first} and ${destination}`,
+        `${row.id} for both ${first.destination} and ${row.destination}`,
+      );
+    } else if (first.messageType !== row.messageType || first.payload !== row.payload) {
+      warnOnce(
+        'outbox.add skipped a message that has the same id as an earlier one in its list, but a different type or payload. Give each message its own id.',
       );
     }
-    destinations.set(id, destination);
   }
 }

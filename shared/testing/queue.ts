@@ -71,7 +71,9 @@ export class Queues {
       if (outcome === 'retrying') return;
       this.deadLetters.push(entry.delivery);
     } else {
-      const duplicate = counted.has('Duplicates') || counted.has('DuplicatesThatDiffer');
+      // The handler's own `inbox.add` counts duplicates too.
+      const skipped = counted.has('Duplicates') || counted.has('DuplicatesThatDiffer');
+      const duplicate = skipped && !counted.has('Handled');
       entry.delivery = { ...entry.delivery, outcome: duplicate ? 'duplicate' : 'processed' };
     }
     this.#entries.delete(entry);

@@ -1,6 +1,7 @@
 import { ConfigurationError } from '../core/errors.ts';
 import { silent } from '../core/telemetry.ts';
-import { addToInbox } from '../inbox/add/add.ts';
+import { addToInbox, type InsertInbox } from '../inbox/add/add.ts';
+import { AddReport } from '../inbox/add/report.ts';
 import type { NewInboxRow } from '../inbox/store/store.ts';
 import type { BoundInbox } from '../lambda/transaction/bound-boxes.ts';
 import type { BasicContext, HandlerContextOf } from '../lambda/transaction/bound-handler.ts';
@@ -69,12 +70,17 @@ function testInbox<Messages extends Catalogue>(
   messages: Messages | undefined,
 ): Pick<FullTestTools<never, Messages>, 'inbox' | 'received'> {
   const stored = new Map<string, NewInboxRow>();
-  const insert = async (rows: readonly NewInboxRow[]) =>
+  const insert: InsertInbox = async (rows, { differs }) =>
     rows.map((row) => {
       const identity = JSON.stringify([row.consumer, row.source, row.externalMessageId]);
-      return !stored.has(identity) && stored.set(identity, row).has(identity);
+      const first = stored.get(identity) ?? row;
+      stored.set(identity, first);
+      if (first.messageType !== row.messageType || first.payload !== row.payload) differs?.(row);
+      return first === row;
     });
-  const add = (given: NewInboxMessage) => addToInbox(insert, given, { messages });
+  const report = new AddReport();
+  const add = (given: NewInboxMessage) =>
+    addToInbox(insert, given, { messages, skipped: (row, differs) => report.skipped(row, differs) });
   const waiting = { outcome: 'waiting', reason: undefined, stack: undefined };
   return {
     inbox: { add } as BoundInbox<Messages>,

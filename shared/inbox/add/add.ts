@@ -11,7 +11,8 @@ import { applyCatalogue, catalogue } from '../../message/schema.ts';
 import { inboxWakers, wakeQueuesFromEnvironment } from '../../publish/inbox-wakers.ts';
 import { invocationTraceparent } from '../../publish/traceparent.ts';
 import { tryToWake, wakeTypes } from '../../publish/waker.ts';
-import type { NewInboxRow } from '../store/store.ts';
+import type { AddRowsOptions, NewInboxRow } from '../store/store.ts';
+import { AddReport } from './report.ts';
 import { toInboxRow } from './row.ts';
 
 /** Adds messages to the inbox in your own transaction. */
@@ -32,17 +33,23 @@ export interface InboxOptions<Messages extends Catalogue = Catalogue> extends Ta
   readonly wake?: (messageTypes: readonly string[]) => Promise<void>;
   /** Returns the W3C trace context for messages that neither set nor inherit one. @default derived from Lambda's X-Ray id */
   readonly traceparent?: () => string | undefined;
+  /** Gets the counts and the log lines. @default one process warning for each way in which a message is lost */
   readonly telemetry?: Telemetry;
 }
 
 /** Writes rows in one round trip, and tells for each whether it was new. */
-export type InsertInbox = (rows: readonly NewInboxRow[]) => Promise<readonly boolean[]>;
+export type InsertInbox = (
+  rows: readonly NewInboxRow[],
+  options: AddRowsOptions,
+) => Promise<readonly boolean[]>;
 
 export interface AddOptions extends Pick<InboxOptions, 'messages' | 'traceparent'> {
   /** For messages that name none. */
   readonly consumer?: string | undefined;
   /** Called with each row that was new. */
   added?(row: NewInboxRow): void;
+  /** Called with each duplicate. */
+  skipped?(row: NewInboxRow, differs: boolean): void;
 }
 
 /** `inbox.add`. It checks every message before it writes any. */
@@ -60,9 +67,14 @@ export function addToInbox(
       toRow: (message) => toInboxRow(message, context, options.consumer),
       bytesOf: contentBytes,
       async insert(rows) {
-        const fresh = await insert(rows);
-        for (const [index, row] of rows.entries()) if (fresh[index]) options.added?.(row);
-        return rows.map((row, index) => ({ id: row.externalMessageId, added: fresh[index] === true }));
+        const differing = new Set<NewInboxRow>();
+        const fresh = await insert(rows, { differs: (row) => differing.add(row) });
+        return rows.map((row, index) => {
+          const added = fresh[index] === true;
+          if (added) options.added?.(row);
+          else options.skipped?.(row, differing.has(row));
+          return { id: row.externalMessageId, added };
+        });
       },
     });
   });
@@ -89,13 +101,21 @@ const rules = optional({
 
 /** Builds an inbox on an engine's insert. */
 export function createInbox<Tx, Messages extends Catalogue>(
-  insert: (tx: Tx, rows: readonly NewInboxRow[]) => Promise<readonly boolean[]>,
+  insert: (tx: Tx, ...args: Parameters<InsertInbox>) => ReturnType<InsertInbox>,
   options: InboxOptions<Messages>,
 ): Inbox<Tx, Messages> {
   readInput('options for the inbox', fields(rules), withoutStrays('the inbox', options, Object.keys(rules)));
   const { telemetry = silent, wake = wakeFromEnvironment(telemetry) } = options;
-  const adding = { ...options, consumer: '', added: () => telemetry.count('Ingested', 1) };
-  const add = (tx: Tx, given: NewInboxMessage) => addToInbox((rows) => insert(tx, rows), given, adding);
+  function add(tx: Tx, given: NewInboxMessage) {
+    // A catalogue has refused every type that it does not know.
+    const report = new AddReport(options.telemetry, () => options.messages !== undefined);
+    return addToInbox((...args) => insert(tx, ...args), given, {
+      ...options,
+      consumer: '',
+      added: (row) => report.added(row),
+      skipped: (row, differs) => report.skipped(row, differs),
+    });
+  }
   return {
     add: add as Inbox<Tx, Messages>['add'],
     wake: (...messageTypes) => tryToWake('the handlers', () => wake(messageTypes), telemetry),

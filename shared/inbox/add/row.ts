@@ -3,6 +3,7 @@ import { MessageRefused } from '../../core/errors.ts';
 import { characters, unstorable } from '../../core/text.ts';
 import type { MessageContext } from '../../message/context.ts';
 import { loopReason } from '../../message/hops.ts';
+import { warnOfMissingPart } from '../../message/id.ts';
 import type { NewInboxMessage } from '../../message/inbox-message.ts';
 import { columns, contentBytes } from '../../message/limits.ts';
 import { serialisePayload } from '../../message/serialise.ts';
@@ -40,13 +41,14 @@ export function toInboxRow(message: NewInboxMessage, context: MessageContext, ow
     source: identifier('source', message.source, columns.source),
     externalMessageId: identifier('id', message.id, columns.externalMessageId),
     messageType: textOf('messageType', message.messageType),
-    payload: serialisePayload(message.payload),
+    payload: serialisePayload(message.payload, 'payload', { rounding: true, maxBytes: defaults.claimBytes }),
     headers,
     correlationId: optionalText('correlationId', message.correlationId ?? context.correlationId),
     partitionKey: optionalText('partitionKey', message.partitionKey),
     maxRetries: maxRetriesOf(maxRetries),
     failedReason: loopReason(headers ?? {}),
   };
+  warnOfMissingPart(row.externalMessageId);
   const bytes = contentBytes(row);
   if (bytes <= defaults.claimBytes) return row;
   throw new MessageRefused(

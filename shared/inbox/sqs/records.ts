@@ -1,4 +1,4 @@
-import { type Logger, silent, type Telemetry } from '../../core/telemetry.ts';
+import { silent, type Telemetry } from '../../core/telemetry.ts';
 import { storable } from '../../core/text.ts';
 import { type Mapping, mapRecord } from '../../message/envelope/mapping.ts';
 import { UNREADABLE_TYPE } from '../../message/envelope/names.ts';
@@ -6,6 +6,7 @@ import type { EnvelopeOptions } from '../../message/envelope/read.ts';
 import type { ReadMessage } from '../../message/envelope/read-message.ts';
 import type { SqsRecord } from '../../message/envelope/record.ts';
 import { columns } from '../../message/limits.ts';
+import { type Note, Notes } from '../../message/notes.ts';
 import type { Subject } from '../../message/trace.ts';
 
 /** How ingest and `sqsConsumer` turn records into messages. */
@@ -34,18 +35,6 @@ export function redeliver(records: readonly SqsRecord[]): SqsBatchResponse {
   return { batchItemFailures: records.map(({ messageId }) => ({ itemIdentifier: messageId })) };
 }
 
-const NOTES = {
-  Duplicates: ['info', 'Skipped a duplicate message'],
-  DuplicatesThatDiffer: [
-    'warn',
-    'Skipped a message that has the same id as an earlier message but a different type or payload',
-  ],
-  Dropped: ['warn', 'Dropped a message whose type is not in messageTypes'],
-  HopLimit: ['error', 'Rejected a message that exceeded the hop limit'],
-} as const;
-
-const MAX_LINES_PER_KIND = 20;
-
 /**
  * Reads one batch of records and reports on it. A sender chooses the types and the number of records, so neither
  * may decide how many metric series or log lines there are.
@@ -55,13 +44,14 @@ export class RecordReader {
   readonly #options: ReadOptions;
   readonly #allowed: ReadonlySet<string> | undefined;
   readonly #laneOfUnlisted: (messageType: string) => string;
-  readonly #logged = new Map<string, number>();
+  readonly #notes: Notes;
 
   constructor(
     options: ReadOptions & { readonly telemetry?: Telemetry | undefined },
     laneOfUnlisted: (messageType: string) => string,
   ) {
     this.telemetry = options.telemetry ?? silent;
+    this.#notes = new Notes(this.telemetry);
     this.#options = options;
     this.#allowed = options.messageTypes && new Set(options.messageTypes.map((type) => type.trim()));
     this.#laneOfUnlisted = laneOfUnlisted;
@@ -88,23 +78,12 @@ export class RecordReader {
   }
 
   /** Counts and logs a message that will not run. */
-  note(metric: keyof typeof NOTES, record: SqsRecord, message: ReadMessage): void {
-    this.telemetry.count(metric, 1, this.laneOf(message));
-    const [level, text] = NOTES[metric];
-    this.#log(level, text, () => logFields(record, message));
+  note(note: Note, record: SqsRecord, message: ReadMessage): void {
+    this.#notes.note(note, this.laneOf(message), () => logFields(record, message));
   }
 
   noteUnreadable(record: SqsRecord, reason: string): void {
-    this.telemetry.count('Unreadable', 1, UNREADABLE_TYPE);
-    this.#log('error', 'A record could not be read', () => ({ sqsMessageId: record.messageId, reason }));
-  }
-
-  #log(level: keyof Logger, text: string, fields: () => Record<string, unknown>): void {
-    const lines = this.#logged.get(text) ?? 0;
-    this.#logged.set(text, lines + 1);
-    if (lines < MAX_LINES_PER_KIND) this.telemetry.logger[level](text, fields());
-    if (lines === MAX_LINES_PER_KIND)
-      this.telemetry.logger[level](`${text}. Further occurrences in this batch are counted but not logged`);
+    this.#notes.note('Unreadable', UNREADABLE_TYPE, () => ({ sqsMessageId: record.messageId, reason }));
   }
 }
 

@@ -1,11 +1,13 @@
 import type { Telemetry } from '../../core/telemetry.ts';
 import { type AddOptions, addToInbox, type InsertInbox } from '../../inbox/add/add.ts';
-import type { FullInboxStore, NewInboxRow } from '../../inbox/store/store.ts';
+import { type AddedRow, AddReport } from '../../inbox/add/report.ts';
+import type { FullInboxStore } from '../../inbox/store/store.ts';
 import type { Add } from '../../message/add.ts';
 import type { Catalogue } from '../../message/catalogue.ts';
 import type { NewInboxMessage, NewInboxMessageOf } from '../../message/inbox-message.ts';
 import { laneLabel } from '../../operations/format.ts';
 import type { InboxWakers } from '../../publish/inbox-wakers.ts';
+import type { Waker } from '../../publish/waker.ts';
 import { BARE } from '../../transaction/savepoints.ts';
 import { bindOutbox, type FullBoundOutbox, notTx } from './bound-outbox.ts';
 
@@ -36,7 +38,7 @@ export function bindBoxes<Tx>(
 ): BoundBoxes & { committed(): Promise<void> } {
   const { outbox, committed } = bindOutbox(within, connections, options);
   const bound = bindInbox(
-    (rows) => within.scope.use((transaction) => connections.inbox.add(transaction, rows)),
+    (...args) => within.scope.use((transaction) => connections.inbox.add(transaction, ...args)),
     {
       ...options,
       wakers,
@@ -57,26 +59,28 @@ export function bindInbox(
   insert: InsertInbox,
   { wakers, telemetry, ...options }: AddOptions & InboxBinding & { readonly telemetry: Telemetry },
 ): { readonly inbox: BoundInbox; committed(): Promise<void> } {
-  const added: Added[] = [];
+  const added: AddedRow[] = [];
+  const report = new AddReport(telemetry, (row) => wakerOf(row, wakers) !== undefined);
   const adding: AddOptions = {
     ...options,
-    added: ({ consumer, messageType }) => added.push({ consumer, messageType }),
+    added: ({ consumer, source, externalMessageId, messageType, failedReason }) =>
+      added.push({ consumer, source, externalMessageId, messageType, failedReason }),
+    // A duplicate stays skipped, however the transaction ends.
+    skipped: (row, differs) => report.skipped(row, differs),
   };
   return {
     inbox: {
       add: async (given: NewInboxMessage) => await addToInbox(insert, notTx(given), adding),
     } as BoundInbox,
-    committed: () => announce(added, wakers, telemetry),
+    async committed() {
+      for (const row of added) report.added(row);
+      const due = added.filter(({ failedReason }) => failedReason === null);
+      await Promise.all([...new Set(due.map((row) => wakerOf(row, wakers)))].map((waker) => waker?.wake()));
+    },
   };
 }
 
-type Added = Pick<NewInboxRow, 'consumer' | 'messageType'>;
-
 /** A handler knows its consumer's wake queues by type. Other functions know them by lane. */
-async function announce(added: readonly Added[], wakers: InboxWakers, telemetry: Telemetry): Promise<void> {
-  if (added.length > 0) telemetry.count('Ingested', added.length);
-  const wanted = added.map(
-    (lane) => wakers.get(laneLabel({ box: 'inbox', ...lane })) ?? wakers.get(lane.messageType),
-  );
-  await Promise.all([...new Set(wanted)].map((waker) => waker?.wake()));
+function wakerOf({ consumer, messageType }: AddedRow, wakers: InboxWakers): Waker | undefined {
+  return wakers.get(laneLabel({ box: 'inbox', consumer, messageType })) ?? wakers.get(messageType);
 }

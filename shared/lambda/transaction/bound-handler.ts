@@ -82,7 +82,10 @@ export function boundHandler<Input, Tx>(options: BindOptions<Input, Tx>): Callba
   // Your own store hands over its `tx` as it is, and has no outbox that Relaybox could write to.
   if (!lazy || !('producer' in connections)) {
     return (input, { transaction, signal, logger, afterCommit }) => {
-      const { inbox, committed } = bindInbox((rows) => connections.inbox.add(transaction, rows), producing);
+      const { inbox, committed } = bindInbox(
+        (...args) => connections.inbox.add(transaction, ...args),
+        producing,
+      );
       afterCommit(committed);
       return handler(input, { tx: transaction.tx, outbox: noOutbox(), signal, logger, inbox });
     };

@@ -101,7 +101,11 @@ export class ManagedTransactions<Tx> {
         await untilDeadline(deadline, () => joinable.committed());
         telemetry.flush();
       },
-      rollback: () => unit.rollback().finally(() => open.delete(unit)),
+      rollback: () =>
+        unit.rollback().finally(() => {
+          open.delete(unit);
+          telemetry.flush();
+        }),
       abandon(reason) {
         unit.abandon(reason);
         open.delete(unit);

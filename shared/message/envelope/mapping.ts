@@ -2,6 +2,7 @@ import { errorText } from '../../core/error-text.ts';
 import { Rejected } from '../../core/errors.ts';
 import { tolerate } from '../../core/names.ts';
 import { withoutBom } from '../../core/outside-text.ts';
+import { warnOfMissingPart } from '../id.ts';
 import { contentBytes, sizes } from '../limits.ts';
 import type { Headers } from '../message.ts';
 import { serialisePayload } from '../serialise.ts';
@@ -120,9 +121,13 @@ function toCandidate(mapped: unknown, original: ReadMessage | undefined): Candid
       throw unknownName(name, name, FIELDS);
   }
   if (payload === undefined) throw new Rejected('the mapping returned a payload of type undefined');
-  const text = typeof payload === 'string' ? payload : serialisePayload(payload);
+  const text =
+    typeof payload === 'string'
+      ? payload
+      : serialisePayload(payload, 'payload', { maxBytes: sizes.mappedBytes });
   // The entries of a Map would be lost.
   if (headers) serialisePayload(headers, 'headers');
+  if (id !== original?.id) warnOfMissingPart(id);
   // An id taken from the envelope is unique only within the envelope's source.
   const identity = mappedIdentity(id, original);
   const hops = original?.headers[names.hops];

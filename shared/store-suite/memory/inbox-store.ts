@@ -1,5 +1,6 @@
 import { endedRow, failureRow } from '../../inbox/store/settle.ts';
 import type {
+  AddRowsOptions,
   ClaimedInboxMessage,
   FailedHandling,
   FailurePolicy,
@@ -17,6 +18,9 @@ import { laneName, MemoryClaims } from './inbox-claim.ts';
 import { type InboxRecord, isLeased } from './inbox-tables.ts';
 import { change, now } from './record.ts';
 import { MemoryTransaction, type MemoryTx } from './transaction.ts';
+
+/** The rows that each transaction has added, by identity. */
+const uncommitted = new WeakMap<MemoryTransaction, Map<string, NewInboxRow>>();
 
 /** An in-memory inbox store. With a fault switched on, it shows that the contract suite catches that fault. */
 export class MemoryInboxStore extends MemoryClaims implements FullInboxStore<MemoryTx> {
@@ -37,7 +41,7 @@ export class MemoryInboxStore extends MemoryClaims implements FullInboxStore<Mem
     });
   }
 
-  async add(transaction: MemoryTransaction, rows: readonly NewInboxRow[]) {
+  async add(transaction: MemoryTransaction, rows: readonly NewInboxRow[], options: AddRowsOptions = {}) {
     const { tables } = this;
     const openAdder = (row: NewInboxRow) => {
       const adder = tables.adders.get(tables.identity(row));
@@ -45,8 +49,14 @@ export class MemoryInboxStore extends MemoryClaims implements FullInboxStore<Mem
     };
     const rival = () => rows.map(openAdder).find((adder) => adder && adder !== transaction);
     for (let other = rival(); other; other = rival()) await other.ended.promise;
+    const own = uncommitted.get(transaction) ?? new Map<string, NewInboxRow>();
+    uncommitted.set(transaction, own);
     return rows.map((row) => {
-      if (tables.find(row) || openAdder(row)) return false;
+      const first = tables.find(row)?.row ?? own.get(tables.identity(row));
+      if (first && (first.payload !== row.payload || first.messageType !== row.messageType))
+        options.differs?.(row);
+      if (first) return false;
+      own.set(tables.identity(row), row);
       tables.adders.set(tables.identity(row), transaction);
       transaction.use(() => tables.find(row) ?? tables.insert(row));
       return true;

@@ -49,3 +49,9 @@ it("lets shared code join a call that has the box's context", async () => {
   await withTransaction(() => credit('join'), { context: box.context() });
   expect(await box.added()).toHaveLength(1);
 });
+
+it("does not take a duplicate that a consumer adds for a duplicate of the consumer's message", async () => {
+  const job = { source: 'me', id: '1', messageType: 'job', payload: 1 };
+  const consumer = sqsConsumer({}, async (_, { inbox }) => void (await inbox.add([job, job])));
+  expect(await box.deliver(consumer, 'refund', {})).toMatchObject({ outcome: 'processed' });
+});

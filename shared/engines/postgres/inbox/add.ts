@@ -23,7 +23,7 @@ export function postgresInbox<Messages extends Catalogue = Catalogue>(
   options: InboxOptions<Messages> = {},
 ): Inbox<PostgresProducerTransaction, Messages> {
   const names = postgresNames(tableNamesOf(options));
-  return createInbox((tx, rows) => addRows(tx, names, rows), options);
+  return createInbox((tx, ...args) => addRows(tx, names, ...args), options);
 }
 
 /** Stores rows in the caller's transaction, and tells for each whether it was new. */

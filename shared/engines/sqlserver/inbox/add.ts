@@ -21,7 +21,7 @@ export function sqlServerInbox<Messages extends Catalogue = Catalogue>(
   options: InboxOptions<Messages> = {},
 ): Inbox<SqlServerProducerTransaction, Messages> {
   const names = sqlServerNames(tableNamesOf(options));
-  return createInbox((tx, rows) => addRows(tx, names, rows), options);
+  return createInbox((tx, ...args) => addRows(tx, names, ...args), options);
 }
 
 /** Stores rows in the caller's transaction, and tells for each whether it was new. */

@@ -1,0 +1,66 @@
+import { beforeEach, expect, it, vi } from 'vitest';
+import { warnOnce } from '../../../shared/core/warn.ts';
+import { readPayload } from '../../../shared/inbox/attempt/payload.ts';
+import { newId, parseJson } from '../../../shared/index.ts';
+import { testTools } from '../../../shared/testing/tools.ts';
+
+vi.mock('../../../shared/core/warn.ts');
+beforeEach(() => void vi.mocked(warnOnce).mockClear());
+const warnings = () => vi.mocked(warnOnce).mock.calls.flat();
+
+const message = { destination: 'd', messageType: 't' };
+const add = (payload: unknown) => testTools().outbox.add({ ...message, payload });
+
+it('names the path of a rounded integer and of a Buffer, never the value, and stores both', async () => {
+  const { outbox, added } = testTools();
+  await outbox.add({
+    ...message,
+    payload: [{ id: JSON.parse('-820982911946154508'), file: Buffer.from('a') }],
+  });
+  expect(warnings()).toEqual([
+    expect.stringMatching(/^The integer at payload\[\]\.id \D*parseJson\D*$/),
+    expect.stringMatching(/^The Buffer at payload\[\]\.file /),
+  ]);
+  expect(added()[0]?.payload).toEqual([{ id: -820982911946154500, file: { type: 'Buffer', data: [97] } }]);
+});
+
+it('does not warn about quantities, bigints, or what only looks like a Buffer', async () => {
+  const numbers = [
+    Number.MAX_SAFE_INTEGER,
+    1e18,
+    1.5e20,
+    6.02214076e23,
+    Number.MAX_VALUE,
+    0.1 + 0.2,
+    2n ** 64n,
+  ];
+  await add([...numbers, { type: 'Buffer', data: [1] }]);
+  expect(warnings()).toEqual([]);
+});
+
+it('does not warn about a large number that kept its digits, or that a handler chose to round', async () => {
+  await add({ copied: parseJson<number[]>('[731904428815560200]')[0] });
+  const rules = { schema: undefined, raw: false, largeIntegers: 'number', warn() {} } as const;
+  await add(await readPayload('[9007199254740997]', rules));
+  expect(warnings()).toEqual([]);
+});
+
+it('warns if a list has two different messages with one id', async () => {
+  const { outbox, inbox } = testTools();
+  const first = { messageType: 't', id: newId(), payload: 1 };
+  for (const [payload, count] of [
+    [1, 0],
+    [2, 2],
+  ] as const) {
+    await outbox.add([first, { ...first, payload }].map((each) => ({ ...each, destination: 'd' })));
+    await inbox.add([first, { ...first, payload }].map((each) => ({ ...each, source: 's' })));
+    expect(warnings()).toHaveLength(count);
+  }
+});
+
+it('stores every character of a list that is too large to keep on the heap', async () => {
+  const { outbox, added } = testTools();
+  const payloads = Array.from({ length: 12 }, (_, n) => `${n}€😀\ud800${'x'.repeat(900_000)}`);
+  await outbox.add(payloads.map((payload) => ({ ...message, payload })));
+  expect(added().map(({ payload }, n) => payload === payloads[n])).toEqual(payloads.map(() => true));
+});
