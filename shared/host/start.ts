@@ -84,6 +84,9 @@ const handlers = v.custom((given) => {
   return list.length > 0 && list.every((each) => typeof each === 'function');
 }, 'a list or an object whose values are functions created with inboxHandler');
 
+/** A message that kills the process kills all its hosts. */
+const processQuiet = new Quiet();
+
 /**
  * Runs inbox handlers until the host is stopped. You can deploy the same handlers to Lambda at the same time.
  * @throws {ConfigurationError} if an option is invalid
@@ -92,7 +95,7 @@ const handlers = v.custom((given) => {
  * await startHandlers({ handlers: { orderPlaced }, healthPort: 8080 });
  */
 export function startHandlers(options: HandlersHostOptions): Promise<Host> {
-  return startHandlersIn(new Quiet(), options);
+  return startHandlersIn(processQuiet, options);
 }
 
 /** Starts handlers that stand still while any handler of this `Quiet` runs a message alone. */

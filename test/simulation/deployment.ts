@@ -1,6 +1,7 @@
 import { silent, type Telemetry } from '../../shared/core/telemetry.ts';
 import type { Host } from '../../shared/host/host.ts';
-import { startHandlers } from '../../shared/host/start.ts';
+import { startHandlersIn } from '../../shared/host/start.ts';
+import { Quiet } from '../../shared/inbox/worker/quiet.ts';
 import type { InboxHandlerFunction } from '../../shared/lambda/functions/inbox-handler.ts';
 import { ingestFor } from '../../shared/lambda/functions/ingest.ts';
 import { relayFor } from '../../shared/lambda/functions/relay.ts';
@@ -109,7 +110,7 @@ export class Deployment {
     const options = { pollSeconds: POLL_SECONDS, timeoutSeconds, stopOnSignals: false };
     // A host invokes the relay just as it does a handler.
     const host = runIn(process, () =>
-      startHandlers({ handlers: [entry as InboxHandlerFunction], ...options }),
+      startHandlersIn(new Quiet(), { handlers: [entry as InboxHandlerFunction], ...options }),
     );
     this.#hosts.set(process, { role, host });
   }

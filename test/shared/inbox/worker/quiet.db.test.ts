@@ -1,6 +1,5 @@
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { startHandlersIn } from '../../../../shared/host/start.ts';
-import { Quiet } from '../../../../shared/inbox/worker/quiet.ts';
+import { startHandlers } from '../../../../shared/host/start.ts';
 import { inboxHandlerFor } from '../../../../shared/lambda/functions/inbox-handler.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
@@ -10,7 +9,6 @@ import { claimRequest, inboxRow } from '../../../support/inbox-rows.ts';
 import { until } from '../../../support/until.ts';
 
 const inboxHandler = inboxHandlerFor(lambdaEngine);
-const quiet = new Quiet();
 const db = await engine.createDatabase();
 const settings = readSettings({ RELAYBOX_DATABASE_URL: db.url });
 afterAll(() => closeConnections().then(() => db.drop()));
@@ -31,7 +29,7 @@ async function leased(messageType: string, ...ids: string[]): Promise<void> {
 }
 
 async function host(...handlers): Promise<{ stop(): Promise<void> }> {
-  const started = await startHandlersIn(quiet, { handlers, pollSeconds: 0.02, stopOnSignals: false });
+  const started = await startHandlers({ handlers, pollSeconds: 0.02, stopOnSignals: false });
   onTestFinished(() => started.stop());
   return started;
 }
