@@ -1,3 +1,5 @@
+import { waitSeconds } from './wait.ts';
+
 /** The base of every Relaybox error. `code` is stable and listed in `docs/errors.md`. */
 export abstract class RelayboxError extends Error {
   abstract readonly code: string;
@@ -66,17 +68,13 @@ export class RetryAfter extends RelayboxError {
   /** Seconds until the next attempt, 0 or more. */
   readonly seconds: number;
 
-  constructor(seconds: number, reason = `the handler asked for a retry after ${seconds} s`) {
-    super(reason);
-    if (!Number.isFinite(seconds) || seconds < 0) {
-      throw new RangeError(`RetryAfter needs 0 or more seconds, but got ${seconds}`);
-    }
+  /** @param wait seconds, a date or a Unix time, also as the text of a `Retry-After` header. Without one, it is 60 s. */
+  constructor(wait: number | string | Date | null | undefined, reason?: string) {
+    const seconds = waitSeconds(wait, 'RetryAfter');
+    super(reason ?? `the handler asked for a retry after ${seconds} s`);
     this.seconds = seconds;
   }
 }
-
-/** A year. Anything longer is a mistake, such as a timestamp. */
-const MAX_HOLD_SECONDS = 31_622_400;
 
 /**
  * Throw it from a handler when a service asks you to slow down, as with HTTP 429. The whole message type then waits, on
@@ -84,17 +82,13 @@ const MAX_HOLD_SECONDS = 31_622_400;
  */
 export class Throttled extends RelayboxError {
   readonly code = 'RELAYBOX_THROTTLED';
-  /** How long the type waits. 0 counts as 1. */
+  /** How long the type waits. 0 counts as 1, and a hold lasts a year at most. */
   readonly seconds: number;
 
-  constructor(seconds: number, reason = `the handler asked to wait for ${seconds} s`) {
-    super(reason);
-    if (!Number.isFinite(seconds) || seconds < 0 || seconds > MAX_HOLD_SECONDS) {
-      const given = typeof seconds === 'string' ? JSON.stringify(seconds) : seconds;
-      throw new RangeError(
-        `Throttled needs a number of seconds from 0 to ${MAX_HOLD_SECONDS}, but got ${given}`,
-      );
-    }
+  /** @param wait seconds, a date or a Unix time, also as the text of a `Retry-After` header. Without one, it is 60 s. */
+  constructor(wait: number | string | Date | null | undefined, reason?: string) {
+    const seconds = waitSeconds(wait, 'Throttled');
+    super(reason ?? `the handler asked to wait for ${seconds} s`);
     this.seconds = seconds;
   }
 }

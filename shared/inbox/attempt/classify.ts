@@ -11,6 +11,9 @@ export interface ClassifyOptions {
   readonly keepQueryValues?: boolean | undefined;
 }
 
+/** A year. A remote service may ask for any time, and one that overflows its column would hold nothing. */
+const MAX_HOLD_SECONDS = 31_622_400;
+
 /**
  * Classifies what a handler threw. It never concludes that the database is down: an `ECONNREFUSED` may come from
  * anything the handler called. Never throws.
@@ -33,7 +36,7 @@ export function classify(
     }
     // With no wait at all, an attempt that costs nothing would repeat in a tight loop.
     if (code === 'RELAYBOX_THROTTLED' && Number.isFinite(seconds) && seconds >= 0)
-      return { ...failed, cause: 'throttled', retryAfterSeconds: seconds || 1 };
+      return { ...failed, cause: 'throttled', retryAfterSeconds: Math.min(seconds || 1, MAX_HOLD_SECONDS) };
     if (error instanceof StaleStatement || isDeadlock(error)) return { ...failed, cause: 'deadlock' };
     if (code === 'RELAYBOX_UNAVAILABLE' || isUnavailable?.(error) === true)
       return { ...failed, cause: 'service down' };

@@ -52,8 +52,13 @@ function withWakes() {
 }
 
 describe('Throttled', () => {
-  test.each([-1, Number.NaN, Infinity, 1_800_000_000, '60', undefined])('refuses %j seconds', (seconds) => {
-    expect(() => new Throttled(seconds as number)).toThrow(RangeError);
+  test('holds its type for a year at most, however far off the time that a service names', async () => {
+    await receive(2, { maxRetries: 0 });
+    const handler = inboxHandler({ ...options, parallelism: 1 }, () =>
+      Promise.reject(new Throttled('9'.repeat(18))),
+    );
+    expect(await handler({})).toMatchObject({ claimed: 1, released: 1, failed: 0 });
+    expect(await db.inbox.secondsToNextDue(lane)).toBeCloseTo(31_622_400, -3);
   });
 
   test('holds its type on every instance, and is no outage', async () => {

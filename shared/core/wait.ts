@@ -1,0 +1,41 @@
+/** From here on, a number is a Unix time in seconds. As a wait, it would be more than 31 years. */
+const UNIX_SECONDS = 1e9;
+const UNIX_MS = 1e12;
+const UNREADABLE_SECONDS = 60;
+
+const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
+/** `Date.parse` finds a date in almost any text with a digit, so only ISO 8601 and the forms of HTTP reach it. */
+const DATE = /^\d{4}-\d\d-\d\d|\b(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\b.*\d:\d\d/i;
+const ZONE = /\d:\d\d[\d:.]*\s*[a-z+-]/i;
+/** No date is longer. */
+const MAX_LENGTH = 100;
+
+/**
+ * The seconds that a `Retry-After` value asks for. Text is a remote service's choice, so no text is refused.
+ * @throws {RangeError} for a number that is no wait, or a value of another type. Both are the program's mistake.
+ */
+export function waitSeconds(given: unknown, asker: string): number {
+  if (given == null) return UNREADABLE_SECONDS;
+  if (typeof given === 'string') return fromText(given.trim());
+  if (typeof given === 'number' && Number.isFinite(given) && given >= 0) return fromNumber(given);
+  if (Object.prototype.toString.call(given) === '[object Date]') return until(Number(given));
+  const actual = typeof given === 'number' ? given : `a value of type ${typeof given}`;
+  throw new RangeError(`${asker} needs 0 or more seconds, a date or a Retry-After header, but got ${actual}`);
+}
+
+function fromText(text: string): number {
+  if (text.length > MAX_LENGTH) return UNREADABLE_SECONDS;
+  if (NUMBER.test(text)) return Number(text) < 0 ? 1 : fromNumber(Number(text));
+  if (!DATE.test(text)) return UNREADABLE_SECONDS;
+  // A time without a zone is UTC, as in HTTP. `Date.parse` would take it for local time.
+  return until(Date.parse(ZONE.test(text) ? text : `${text}Z`));
+}
+
+function fromNumber(value: number): number {
+  if (value < UNIX_SECONDS) return value;
+  return until(value < UNIX_MS ? value * 1000 : value);
+}
+
+function until(ms: number): number {
+  return Number.isFinite(ms) ? Math.max(1, Math.ceil((ms - Date.now()) / 1000)) : UNREADABLE_SECONDS;
+}
