@@ -15,15 +15,25 @@ export function errorText(error: unknown, { keepQueryValues = false } = {}): str
   return storable(text || `nothing was thrown (${error === null ? 'null' : typeof error})`);
 }
 
+/** `instanceof Error`, for an error of any realm. Under Jest, Node's own errors come from another one. */
+export function isError(value: unknown): value is Error {
+  return inherits(value, 'Error');
+}
+
+function inherits(value: unknown, className: string): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  const parent: object | null = Object.getPrototypeOf(value);
+  return parent?.constructor?.name === className || inherits(parent, className);
+}
+
 function describe(error: unknown, depth: number, keepValues: boolean): string {
   let text = `a value that cannot be described (${typeof error})`;
   try {
-    if (!(error instanceof Error))
-      return typeof error === 'string' ? error : (JSON.stringify(error) ?? typeof error);
+    if (!isError(error)) return typeof error === 'string' ? error : (JSON.stringify(error) ?? typeof error);
     text = keepValues ? headline(error) : withoutQueryValues(headline(error));
     if (depth === MAX_DEPTH) return text;
-    if (error instanceof AggregateError && error.errors.length > 0)
-      text += ` [${inner(error.errors, depth + 1, keepValues)}]`;
+    const errors = inherits(error, 'AggregateError') ? (error as AggregateError).errors : [];
+    if (errors.length > 0) text += ` [${inner(errors, depth + 1, keepValues)}]`;
     return error.cause == null ? text : `${text} ← ${describe(error.cause, depth + 1, keepValues)}`;
   } catch {
     // A thrown value may be a Proxy, or have getters that throw.
@@ -65,11 +75,7 @@ function withoutQueryValues(text: string): string {
 export function errorStack(error: unknown): string | undefined {
   const stacks: string[] = [];
   try {
-    for (
-      let current = error;
-      current instanceof Error && stacks.length <= MAX_DEPTH;
-      current = current.cause
-    ) {
+    for (let current = error; isError(current) && stacks.length <= MAX_DEPTH; current = current.cause) {
       // The message goes first, because a payload in it could look like a frame.
       const rest = String(current.stack).replace(current.message, '').slice(-SEARCHED);
       stacks.push([current.name, ...(rest.match(/^ {4}at .*/gm) ?? [])].join('\n'));

@@ -1,5 +1,8 @@
 import { types } from 'node:util';
+import { isError } from '../../core/error-text.ts';
 import { WrongReturn } from '../../core/errors.ts';
+import { warnOnce } from '../../core/warn.ts';
+import { type Fields, failureShape, hasErrorStatus, hasItemFailures, isThenable } from './failure-shapes.ts';
 
 /** Values that signal a failure. Returning one would count as success. */
 type ToBeThrown = Error | { readonly batchItemFailures: unknown };
@@ -11,10 +14,13 @@ export type ThrowsFailures<Returned> = 0 extends 1 & Awaited<Returned>
     ? unknown
     : { readonly 'throw this value: return values are ignored': never };
 
-/** Refuses those at run time, and also generators and HTTP errors. Otherwise the message would be marked Processed. */
+/**
+ * Refuses those at run time, and also generators, HTTP errors and lists that hold a failure. Otherwise the message would
+ * be marked Processed. A value that only looks like a failure may be business data, so it gets a warning.
+ */
 export function refuseWrongReturn(returned: unknown): void {
   if (typeof returned !== 'object' || returned === null) return;
-  if (returned instanceof Error) {
+  if (isError(returned)) {
     throw new WrongReturn('The handler returned an error instead of throwing it', { cause: returned });
   }
   if (types.isGeneratorObject(returned)) {
@@ -22,34 +28,41 @@ export function refuseWrongReturn(returned: unknown): void {
       'The handler is a generator function, so its body never ran. Remove the * from its declaration.',
     );
   }
-  const { batchItemFailures, statusCode } = returned as Readonly<Record<string, unknown>>;
-  if (Array.isArray(batchItemFailures) && batchItemFailures.length > 0) {
+  if (hasItemFailures(returned as Fields)) {
     throw new WrongReturn(
       'The handler returned batchItemFailures, but Relaybox builds the SQS response itself. To retry the message, throw an error.',
     );
   }
-  if (typeof statusCode === 'number' && statusCode >= 400) {
+  if (hasErrorStatus(returned as Fields)) {
     throw new WrongReturn(
-      `The handler returned a response with statusCode ${statusCode}, but return values are ignored. To retry the message, throw an error.`,
+      `The handler returned a response with statusCode ${(returned as Fields)['statusCode']}, but return values are ignored. To retry the message, throw an error.`,
     );
   }
+  if (Array.isArray(returned)) refuseFailedResults(returned);
+  const shape = failureShape(returned);
+  if (shape !== undefined)
+    warnOnce(
+      `A handler returned ${shape}, and its message counts as handled: Relaybox ignores return values. To report a failure, throw an error. Otherwise return nothing.`,
+    );
 }
 
 /** A batch handler may look as if it could answer for each message, as with `messages.map(async …)`. */
 export function refuseWrongResults(returned: unknown): void {
-  if (!Array.isArray(returned)) return;
-  // Any thenable: an ORM's query does not even run until it is awaited.
-  if (returned.some((result) => typeof Object(result).then === 'function')) {
-    // An unhandled rejection of one of them would end the process.
-    void Promise.allSettled(returned.filter(types.isPromise));
-    throw new WrongReturn(
-      'The handler returned an array of promises. Await them, for example with Promise.all.',
-    );
-  }
-  for (const result of returned) {
+  if (!Array.isArray(returned) || !returned.some(isThenable)) return;
+  // An unhandled rejection of one of them would end the process.
+  void Promise.allSettled(returned.filter(types.isPromise));
+  throw new WrongReturn(
+    'The handler returned an array of promises. Await them, for example with Promise.all.',
+  );
+}
+
+function refuseFailedResults(results: readonly unknown[]): void {
+  // A row may have a `status` and a `reason` too, so a reason that is no error needs the whole list to vouch for it.
+  const allSettled = results.every(isSettledResult);
+  for (const result of results) {
     const { status, reason } = Object(result);
-    const rejected = status === 'rejected' && reason instanceof Error;
-    if (!rejected && !(result instanceof Error)) continue;
+    const rejected = status === 'rejected' && (allSettled || isError(reason));
+    if (!rejected && !isError(result)) continue;
     throw new WrongReturn(
       'The handler returned an error among its results. To retry its message, throw it.',
       {
@@ -57,4 +70,12 @@ export function refuseWrongResults(returned: unknown): void {
       },
     );
   }
+}
+
+function isSettledResult(result: unknown): boolean {
+  const { status } = Object(result);
+  if (status !== 'fulfilled' && status !== 'rejected') return false;
+  return (
+    Object.keys(Object(result)).sort().join() === (status === 'rejected' ? 'reason,status' : 'status,value')
+  );
 }

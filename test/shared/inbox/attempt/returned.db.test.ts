@@ -1,5 +1,7 @@
+import { runInNewContext } from 'node:vm';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Rejected } from '../../../../shared/core/errors.ts';
+import { inboxBatchHandlerFor } from '../../../../shared/lambda/functions/inbox-batch-handler.ts';
 import { inboxHandlerFor } from '../../../../shared/lambda/functions/inbox-handler.ts';
 import { sqsConsumerFor } from '../../../../shared/lambda/functions/sqs-consumer.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
@@ -7,6 +9,7 @@ import { readSettings, type Settings } from '../../../../shared/lambda/settings/
 import { engine } from '../../../support/engine/engine.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
 import { inboxRow } from '../../../support/inbox-rows.ts';
+import { watchWarnings } from '../../../support/warnings.ts';
 
 const db = await engine.createDatabase();
 let settings: Settings;
@@ -34,6 +37,22 @@ const wrong = [
   ],
   ['a response of 500', () => ({ statusCode: 500 }), /statusCode 500.*throw an error/],
   ['a generator', async function* () {}, /generator function/],
+  [
+    'an error of another realm',
+    () => runInNewContext('new TypeError("no")'),
+    /returned an error .*TypeError: no/,
+  ],
+  [
+    'a list with such an error',
+    () => [1, runInNewContext('new Error("no")')],
+    /among its results.*Error: no/,
+  ],
+  [
+    'a rejection with an object',
+    () => Promise.allSettled([1, Promise.reject({ code: 'E42' })]),
+    /among its results.*E42/,
+  ],
+  ['a rejection without a reason', () => Promise.allSettled([Promise.reject()]), /among its results/],
 ] as const;
 
 const fine = [
@@ -41,6 +60,8 @@ const fine = [
   ['a number', () => 500],
   ['rows', () => ({ rows: [{ id: 1 }], rowCount: 1 })],
   ['a response of 200', () => ({ statusCode: 200 })],
+  ['fulfilled promises', () => Promise.allSettled([1, 2])],
+  ['a row that is rejected', () => [{ orderId: 1, status: 'rejected', reason: 'over the limit' }]],
 ] as const;
 
 const record = (id: string) => ({
@@ -83,9 +104,32 @@ describe('what a handler returns', () => {
     },
   );
 
-  it.each(fine)('%s is success', async (_, returned) => {
+  it.each(wrong)('%s fails a batch handler, and then its onFailed', async (_, returned) => {
+    await db.inbox.ingest([inboxRow({ maxRetries: 0 })]);
+    const handle = vi.fn((_, { tx }) => db.effects.write(tx, 'written').then(returned));
+    const options = { messageType: 'order.placed', retry: { firstSeconds: 0 }, settings, onFailed: handle };
+    expect(await inboxBatchHandlerFor(lambdaEngine)(options, handle)({}, context)).toMatchObject({
+      handled: 0,
+      failed: 1,
+    });
+    expect([handle.mock.calls.length, await db.effects.all()]).toEqual([4, []]);
+  });
+
+  it('a failure in the shape of another queue is success, with one warning', async () => {
+    const warnings = watchWarnings();
+    const returned = () => [{ id: 'a', status: 'failed', output: 'private' }];
+    expect(await run(returned)).toMatchObject({ handled: 1 });
+    expect(await consume(returned)).toEqual({ batchItemFailures: [] });
+    expect(warnings()).toEqual([
+      expect.stringMatching(/returned a list with { status: 'failed' }.*throw an error/),
+    ]);
+  });
+
+  it.each(fine)('%s is success, with no warning', async (_, returned) => {
+    const warnings = watchWarnings();
     expect(await run(returned)).toMatchObject({ handled: 1 });
     expect(await consume(returned)).toEqual({ batchItemFailures: [] });
     expect(await db.effects.all()).toHaveLength(2);
+    expect(warnings()).toEqual([]);
   });
 });

@@ -1,0 +1,60 @@
+/** How other queues and libraries let code report a failure by returning it. */
+import { isError } from '../../core/error-text.ts';
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+/** The fields of an object that reports an outcome. One with any other field is more likely a row. */
+const OUTCOME_FIELDS = new Set(['id', 'status', 'output', 'error', 'reason', 'message', 'code', 'data']);
+/** The first two are pg-boss's, with `perJobResults`. */
+const FAILED_STATUSES: readonly unknown[] = ['failed', 'deadletter', 'rejected', 'error'];
+/** A batch's results may each be a list of results. */
+const MAX_DEPTH = 2;
+
+/** Names the way in which a value reports a failure elsewhere, if it does. The name holds none of the value's data. */
+export function failureShape(value: unknown): string | undefined {
+  try {
+    return shapeOf(value, 0);
+  } catch {
+    // An entity may have getters that throw, and a search for a warning must not fail its message.
+    return undefined;
+  }
+}
+
+function shapeOf(value: unknown, depth: number): string | undefined {
+  if (typeof value !== 'object' || value === null) return undefined;
+  if (isError(value)) return 'an error';
+  if (isThenable(value)) return 'a promise that it did not await';
+  if (!Array.isArray(value)) return objectShape(value as Fields);
+  // What `process` of a Powertools batch processor returns for a record.
+  if (value.length === 3 && value[0] === 'fail' && typeof value[2] === 'object') return "['fail', …]";
+  for (const item of depth < MAX_DEPTH ? value : []) {
+    const shape = shapeOf(item, depth + 1);
+    if (shape !== undefined) return `a list with ${shape}`;
+  }
+  return undefined;
+}
+
+function objectShape(value: Fields): string | undefined {
+  const { ok, success, status, error } = value;
+  if (ok === false) return '{ ok: false }';
+  if (success === false) return '{ success: false }';
+  if (hasItemFailures(value)) return '{ batchItemFailures }';
+  if (hasErrorStatus(value)) return 'a statusCode of 400 or more';
+  if (isError(error)) return '{ error }';
+  const failed = FAILED_STATUSES.includes(status);
+  if (!(failed || error) || !Object.keys(value).every((name) => OUTCOME_FIELDS.has(name))) return undefined;
+  return failed ? `{ status: '${status}' }` : '{ error }';
+}
+
+export function hasItemFailures({ batchItemFailures }: Fields): boolean {
+  return Array.isArray(batchItemFailures) && batchItemFailures.length > 0;
+}
+
+export function hasErrorStatus({ statusCode }: Fields): boolean {
+  return typeof statusCode === 'number' && statusCode >= 400;
+}
+
+/** Any thenable: an ORM's query does not even run until it is awaited. */
+export function isThenable(value: unknown): boolean {
+  return typeof Object(value).then === 'function';
+}

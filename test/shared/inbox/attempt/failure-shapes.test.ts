@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest';
+import { failureShape } from '../../../../shared/inbox/attempt/failure-shapes.ts';
+
+test.each([
+  [
+    "a list with { status: 'deadletter' }",
+    [
+      { id: 'a', status: 'completed' },
+      { id: 'b', status: 'deadletter' },
+    ],
+  ],
+  ["{ status: 'failed' }", { status: 'failed', reason: 'private' }],
+  [
+    "a list with ['fail', …]",
+    [
+      ['success', 1, {}],
+      ['fail', 'private', {}],
+    ],
+  ],
+  ['a list with { batchItemFailures }', [{ batchItemFailures: [{ itemIdentifier: 'a' }] }]],
+  ['a list with a statusCode of 400 or more', [{ statusCode: 200 }, { statusCode: 502 }]],
+  ["a list with { status: 'rejected' }", [7, { status: 'rejected', reason: 'private' }]],
+  ['a list with a list with an error', [[1], [new Error('private')]]],
+  ['a list with a promise that it did not await', [Promise.resolve()]],
+  ['{ ok: false }', new Response(null, { status: 500 })],
+  ['{ success: false }', { success: false, orderId: 1 }],
+  ['{ error }', { data: null, error: { message: 'private' } }],
+  ['{ error }', { orderId: 1, error: new Error('private') }],
+])('%s looks like a failure', (shape, value) => {
+  expect(failureShape(value)).toBe(shape);
+});
+
+const circular: unknown[] = [];
+circular.push(circular);
+
+test.each([
+  ['false', false],
+  ['completed jobs', [{ id: 'a', status: 'completed' }]],
+  ['a response of 200', new Response()],
+  ['a result without an error', { data: [1], error: null }],
+  ['the rows of failed payments', [{ id: 1, amount: 5, status: 'failed', error: 'declined' }]],
+  ["a driver's result", { rowCount: 1, rows: [{ id: 1, status: 'failed' }] }],
+  ['words', ['fail', 'pass', 'skip']],
+  ['an object without a prototype', Object.create(null)],
+  ['an entity whose getter throws', Object.defineProperty({}, 'error', { get: () => JSON.parse('') })],
+  ['a list that holds itself', circular],
+])('%s does not', (_, value) => {
+  expect(failureShape(value)).toBeUndefined();
+});
