@@ -6,10 +6,12 @@ import { type NewMessage, newId, type Publisher } from '../../../shared/index.ts
 import { withTransactionFor } from '../../../shared/lambda/functions/with-transaction.ts';
 import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../shared/lambda/settings/environment.ts';
+import type { FullOutbox } from '../../../shared/outbox/producer.ts';
 import { runRelay } from '../../../shared/outbox/relay.ts';
 import { relayDefaults } from '../../../shared/outbox/relay-options.ts';
 import { engine } from '../../support/engine/engine.ts';
 import { lambdaEngine } from '../../support/engine/lambda.ts';
+import { until } from '../../support/until.ts';
 
 const db = await engine.createDatabase();
 beforeEach(() => db.clear());
@@ -128,4 +130,27 @@ it('the bound outbox reschedules a reminder, even after it refused a bad id', as
   );
   expect(await db.rows('outbox')).toMatchObject([{ id, next_attempt_at_utc: sendAt.toJSON() }]);
   expect(wake).toHaveBeenCalledOnce();
+});
+
+it.each([
+  ['a scheduled message', 'cancelled'],
+  ['an id that is new', 'unknown'],
+])('of two reschedules of %s, the last one wins', async (_, found) => {
+  const id = newId();
+  const version = (payload: number) => reminder({ id, payload, delaySeconds: 3_600 });
+  if (found === 'cancelled') await db.add([version(1)]);
+  const [first, second] = [await begin(), await begin()];
+  const cancel = ({ tx }) => (db.producer as FullOutbox<unknown>).cancel(tx, id);
+  expect(await cancel(first)).toBe(found);
+  await first.add([version(2)]);
+
+  const cancelling = cancel(second);
+  await until(db.waiting, (count) => count === 1);
+  await first.commit();
+  expect(await cancelling).toBe('cancelled');
+  await second.add([version(3)]);
+  await second.commit();
+
+  expect(await db.rows('outbox')).toMatchObject([{ id, payload: '3' }]);
+  expect(await db.count('keys')).toBe(0);
 });

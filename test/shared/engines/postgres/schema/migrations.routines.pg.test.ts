@@ -4,6 +4,7 @@ import { drizzle } from 'drizzle-orm/aws-data-api/pg';
 import { DummyDriver, Kysely, PostgresAdapter, PostgresIntrospector, PostgresQueryCompiler } from 'kysely';
 import pg from 'pg';
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { routines as routineNames } from '../../../../../shared/engines/common/routines.ts';
 import {
   fromDrizzle,
   fromKnex,
@@ -177,6 +178,37 @@ test('a cancel that waited for a reading relay until the message fell due is too
   await reader.query('UPDATE outbox_messages SET next_attempt_at_utc = clock_timestamp(); COMMIT');
   expect(await result).toBe('too-late');
 });
+
+test('inbox.add refuses to let a message overtake its key after the sequence was set back', async () => {
+  const client = await db.pool.connect();
+  onTestFinished(() => client.release(true));
+  const add = (id: string) => postgresInbox().add(client, { ...webhook, id });
+  await client.query(`BEGIN; SELECT setval('${names.inboxSequence}', 1000)`);
+  await add('older');
+  await client.query(`COMMIT; BEGIN; SELECT setval('${names.inboxSequence}', 1)`);
+  await expect(add('newer')).rejects.toThrow(/sequence has fallen behind.*relaybox migrate/);
+  await client.query('ROLLBACK');
+
+  await migrate(db.pool, names);
+  await client.query('BEGIN');
+  await add('newer');
+  const { rows } = await client.query(
+    'SELECT external_message_id AS id FROM inbox_messages ORDER BY sequence',
+  );
+  expect(rows).toEqual([{ id: 'older' }, { id: 'newer' }]);
+});
+
+test.each(Object.values(routineNames))(
+  'migrate restores %s, and leaves each at its newest text',
+  async (name) => {
+    const texts = async () =>
+      (await db.pool.query("SELECT prosrc FROM pg_proc WHERE proname ^@ 'relaybox' ORDER BY proname")).rows;
+    const before = await texts();
+    await db.pool.query(`DROP FUNCTION ${name}`);
+    await migrate(db.pool, names);
+    expect(await texts()).toEqual(before);
+  },
+);
 
 test("the guide's trigger adds a message for a login that may only execute relaybox_add", async () => {
   const [, trigger = ''] =

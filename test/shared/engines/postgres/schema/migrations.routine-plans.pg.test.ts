@@ -1,0 +1,66 @@
+import pg from 'pg';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { routines } from '../../../../../shared/engines/common/routines.ts';
+import { postgresInbox, postgresOutbox } from '../../../../../shared/engines/postgres/index.ts';
+import { createMigratedDatabase } from '../../../../support/migrated.ts';
+
+const TABLES = ['inbox_messages', 'inbox_keys', 'outbox_messages', 'outbox_messages_archive'];
+const BURST = 2_000;
+
+const schedule = async (client: pg.Client): Promise<string> =>
+  (await client.query("SELECT relaybox_add('a', 'b', '1', delay_seconds => 3600) AS id")).rows[0].id;
+
+/** Calls that reach every statement of a routine. Each of the three has an entry, and a new one must get one. */
+const calls: Record<string, (client: pg.Client) => Promise<unknown>> = {
+  relaybox_add: schedule,
+  async relaybox_cancel(client) {
+    const id = await schedule(client);
+    for (const result of ['cancelled', 'unknown'])
+      expect(await postgresOutbox().cancel(client, id)).toBe(result);
+  },
+  relaybox_inbox_add(client) {
+    const id = crypto.randomUUID();
+    const message = { source: 's', id, messageType: 't', payload: 1, partitionKey: id };
+    return postgresInbox().add(client, [message, { ...message, partitionKey: `other ${id}` }]);
+  },
+};
+
+const fill = (count: number) => `
+  WITH n AS (SELECT gen_random_uuid() AS id FROM generate_series(1, ${count})), inbox AS (
+    INSERT INTO inbox_messages (id, source, external_message_id, message_type, payload, created_at_utc, partition_key)
+    SELECT id, 's', id, 't', '1', now(), id FROM n
+  ), keys AS (
+    INSERT INTO inbox_keys (consumer, source, partition_key, head_sequence, head_type) SELECT '', 's', id, 1, 't' FROM n
+  ), outbox AS (
+    INSERT INTO outbox_messages (id, destination, message_type, payload, created_at_utc, next_attempt_at_utc)
+    SELECT id, 'a', 'b', '1', now(), now() + interval '1 hour' FROM n RETURNING *
+  )
+  INSERT INTO outbox_messages_archive (id, destination, message_type, payload, created_at_utc, processed_at_utc, retry_count, max_retries, state)
+  SELECT id, destination, message_type, payload, now(), now(), 0, 0, 2 FROM outbox`;
+
+describe.each(Object.values(routines))('%s', (routine) => {
+  test.each([
+    ['never analysed', undefined],
+    ['analysed when empty', 0],
+    ['analysed with a few rows', 5],
+  ])('reads only a few rows of a burst with plans from tables that were %s', async (_, rows) => {
+    const db = await createMigratedDatabase();
+    const client = await new pg.Client(db.url).connect();
+    onTestFinished(() => client.end().then(db.drop));
+    for (const table of TABLES) await client.query(`ALTER TABLE ${table} SET (autovacuum_enabled = false)`);
+    if (rows !== undefined) await client.query(fill(rows)).then(() => client.query('VACUUM ANALYZE'));
+    const readSoFar = async (): Promise<number> =>
+      (
+        await client.query(`SELECT sum(pg_stat_get_xact_tuples_returned(oid))::int AS n
+          FROM pg_class WHERE relnamespace = 'public'::regnamespace`)
+      ).rows[0].n;
+
+    await client.query('BEGIN');
+    // The server settles on a plan at the sixth call.
+    for (let call = 0; call < 7; call++) await calls[routine](client);
+    await client.query(fill(BURST));
+    const before = await readSoFar();
+    await calls[routine](client);
+    expect((await readSoFar()) - before).toBeLessThan(50);
+  });
+});
