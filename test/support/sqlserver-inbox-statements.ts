@@ -1,6 +1,7 @@
 import { Deadline } from '../../shared/core/deadline.ts';
 import type { DatabaseResult, InboxDatabase } from '../../shared/engines/sqlserver/driver/database.ts';
-import { claimFollowers, claimKeyed, claimUnkeyed } from '../../shared/engines/sqlserver/inbox/claim.ts';
+import { claimFollowers, claimUnkeyed } from '../../shared/engines/sqlserver/inbox/claim.ts';
+import { keyLeases } from '../../shared/engines/sqlserver/inbox/lease-keys.ts';
 import { sqlServerInboxStore } from '../../shared/engines/sqlserver/inbox/store.ts';
 import { recordCycle, sqlServerOperations } from '../../shared/engines/sqlserver/operations/operations.ts';
 import { hintedDatabase } from '../../shared/engines/sqlserver/plan-hints.ts';
@@ -217,10 +218,11 @@ export async function inboxStatements(names = usualNames): Promise<readonly Sent
   for (const { look } of operations.checks) await run('doctor', look);
   for (const box of ['outbox', 'inbox'] as const)
     await run('health', () => sequenceDrift(database, names, box));
-  for (const claim of [claimUnkeyed, claimKeyed])
-    await run('claim a probe', () =>
-      claim(hintedDatabase(database, names), names, { ...request, joining: false, probing: true, from: '1' }),
-    );
+  const probe = { ...request, joining: false, probing: true, from: '1' };
+  const keys = keyLeases(hintedDatabase(database, names), names);
+  await run('claim a probe', () => claimUnkeyed(hintedDatabase(database, names), names, probe));
+  await run('claim a probe', () => keys.leaseKeys(probe));
+  await run('wait for a key', () => keys.leaseLockedKey(probe, claimed(MARK), 1_000));
   await run('orphans', () => maintenance.releaseOrphans(Deadline.in(60_000)));
   await run('keys', () => maintenance.repairKeys(Deadline.in(60_000)));
   await run('normalise', () => maintenance.normalise());

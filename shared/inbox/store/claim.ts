@@ -1,10 +1,11 @@
-import { randomInt } from 'node:crypto';
-import { bisect } from '../../core/bisect.ts';
 import { defaults } from '../../core/defaults.ts';
+import { errorText } from '../../core/error-text.ts';
 import { type DriverRow, isTrue, textOrNull } from '../../core/values.ts';
 import { storedHeaders } from '../../message/stored-headers.ts';
 import { Bookmark } from './bookmark.ts';
+import { KeyClaimer, type KeyStatements } from './claim-keys.ts';
 import { markFollowed, needsOwnTransaction } from './keys.ts';
+import { probeStart, probesKeysFirst } from './probe.ts';
 import { hasFailedBefore, markFailed, type SettleStatements, type Written } from './settle.ts';
 import {
   asClaimedInbox,
@@ -14,16 +15,7 @@ import {
   type FullInboxStore,
   type InboxLane,
 } from './store.ts';
-
-/** A claim as an engine's statement receives it. */
-export interface ClaimQuery extends ClaimRequest {
-  /** The batch already has messages, so skip any that must run alone. */
-  readonly joining: boolean;
-  /** Skips ready messages below this sequence. A probe that has it skips waiting messages too. */
-  readonly from?: string | undefined;
-  /** Claims although the type is unavailable. */
-  readonly probing?: boolean;
-}
+import { type ClaimQuery, Taken } from './taken.ts';
 
 /** A claim of the messages behind keys' heads, which have just been claimed. */
 export interface FollowerQuery
@@ -33,24 +25,15 @@ export interface FollowerQuery
   readonly depth: number;
 }
 
-/** What a claim statement returned. */
-export interface ClaimedRows {
-  /** The columns that `claimedFrom` reads, plus `bytes`, `alone`, `exhausted` and `lost_leases`. */
-  readonly rows: readonly DriverRow[];
-  /** The types now due in keys that were leased but given back. */
-  readonly nextTypes: readonly string[];
-}
-
 /**
- * An engine's statements for claiming. Both claims follow the same rules:
+ * An engine's statements for claiming. `claimUnkeyed` and `claimHeads` follow the same rules:
  *
  * - A message that lost a lease may be what killed its function, so it is claimed *alone*.
  * - If it loses that lease too and has no retries left, it is *exhausted*: it is leased without its payload and without
  *   counting an attempt, only to be marked Failed.
  */
-export interface ClaimStatements extends Pick<FullInboxStore, 'markAvailable'> {
-  claimUnkeyed(query: ClaimQuery): Promise<ClaimedRows>;
-  claimKeyed(query: ClaimQuery): Promise<ClaimedRows>;
+export interface ClaimStatements extends KeyStatements, Pick<FullInboxStore, 'markAvailable'> {
+  claimUnkeyed(query: ClaimQuery): Promise<readonly DriverRow[]>;
   /**
    * Claims what directly follows each head and has never been tried, under the head's lease. The keys take turns until
    * a limit is reached. Each key's rows come in their order.
@@ -87,125 +70,131 @@ const FOLLOWERS_READ = 50_000;
 const REST_FACTOR = 20;
 const MAX_REST_MS = 1_000;
 
+/** Messages with a key and those without are claimed by different statements. */
+interface Kind {
+  readonly keyed: boolean;
+  readonly bookmark: Bookmark;
+  /** Until then, by `performance.now()`, a batch handler looks here only if the other kind has nothing. */
+  restsUntil: number;
+}
+
 /** Claims the messages of one lane. */
 export class Claimer {
   readonly #engine: ClaimStatements & SettleStatements;
+  readonly #keys: KeyClaimer;
   /** The first kind may fill the whole batch, so they take turns. */
-  readonly #kinds = (['claimUnkeyed', 'claimKeyed'] as const).map((kind) => ({
-    kind,
-    bookmark: new Bookmark(),
-    /** Until then, by `performance.now()`, a batch handler looks here only if the other kind has nothing. */
-    restsUntil: -Infinity,
-  }));
+  readonly #kinds = [false, true].map(
+    (keyed): Kind => ({ keyed, bookmark: new Bookmark(), restsUntil: -Infinity }),
+  );
   /** The last claim filled a batch. */
   #busy = false;
   #noted = { at: -Infinity, policy: '' };
 
   constructor(engine: ClaimStatements & SettleStatements) {
     this.#engine = engine;
+    this.#keys = new KeyClaimer(engine);
   }
 
+  /** Rejects only if it has leased no message. Otherwise they would wait out their leases, and lose an attempt. */
   async claim(request: ClaimRequest): Promise<ClaimResult> {
-    const woken = new Set<string>();
-    await this.#register(request, woken);
-    const batch = await this.#batch(request, woken);
-    const { rows, ...probe } = batch.length > 0 ? { rows: batch } : await this.#probe(request, woken);
+    const taken = new Taken();
+    const brokeOff = await this.#take(request, taken).catch((error: unknown) => {
+      if (taken.rows.length === 0) throw error;
+      return errorText(error);
+    });
+    const { rows, alone, probe, nextTypes } = taken;
+    nextTypes.delete(request.messageType);
     const exhausted = rows.find((row) => isTrue(row['exhausted']));
-    woken.delete(request.messageType);
-    if (exhausted) return await this.#giveUp(exhausted, request, woken);
-    const heads = rows.map(claimedFrom);
-    const followers =
-      'probe' in probe || rows.some(runsAlone) ? [] : await this.#followers(request, rows, heads);
-    this.#busy = heads.length + followers.length >= (request.perKey ?? Infinity);
+    if (exhausted) return await this.#giveUp(exhausted, request, nextTypes);
+    this.#busy = rows.length >= (request.perKey ?? Infinity);
+    const messages = rows.map(claimedFrom);
+    // The next message may be large, so a claim that has used half of its bytes may have been cut by them.
+    const more = taken.early || brokeOff !== undefined || taken.bytes * 2 > request.maxBytes;
     return {
-      messages: followers.length > 0 ? markFollowed([...heads, ...followers]) : heads,
-      alone: rows.some(runsAlone),
+      messages: request.perKey === undefined ? messages : markFollowed(messages),
+      alone,
       ended: 0,
-      nextTypes: [...woken],
-      ...probe,
+      nextTypes: [...nextTypes],
+      ...(probe && rows.length > 0 && { probe }),
+      ...(more && { more }),
+      ...(brokeOff !== undefined && { brokeOff }),
     };
   }
 
+  async #take(request: ClaimRequest, taken: Taken): Promise<undefined> {
+    await this.#register(request, taken);
+    await this.#keys.claimSkipped(request, taken, 'besideOthers');
+    taken.early = taken.rows.length > 0;
+    if (taken.rows.length === 0) await this.#batch(request, taken, this.#inTurn());
+    if (taken.rows.length === 0) await this.#keys.claimSkipped(request, taken, 'whenIdle');
+    await (taken.rows.length === 0 ? this.#probe(request, taken) : this.#followers(request, taken));
+  }
+
   /** A changed `onFailedKey` is applied for an hour, because invocations of the old version may still write Failed rows. */
-  async #register(request: ClaimRequest, woken: Set<string>): Promise<void> {
+  async #register(request: ClaimRequest, taken: Taken): Promise<void> {
     const policy = `${request.onFailedKey} ${request.rate !== undefined}`;
     const at = performance.now();
     if (at - this.#noted.at < NOTE_EVERY_MS && policy === this.#noted.policy) return;
     let unfinished = await this.#engine.noteClaim(request);
     while (unfinished) {
       const { rows, nextTypes } = await this.#engine.applyKeyPolicy(request, POLICY_BATCH);
-      for (const type of nextTypes) woken.add(type);
+      taken.noteDue(nextTypes);
       unfinished = rows.length === POLICY_BATCH;
       if (unfinished && performance.now() - at > POLICY_BUDGET_MS) return;
     }
     this.#noted = { at, policy };
   }
 
-  async #batch(request: Omit<ClaimQuery, 'joining'>, woken: Set<string>): Promise<DriverRow[]> {
-    let rows: DriverRow[] = [];
-    const now = performance.now();
-    const rests = ({ restsUntil }: { readonly restsUntil: number }): boolean => restsUntil > now;
-    for (const turn of this.#kinds.reverse().toSorted((a, b) => Number(rests(a)) - Number(rests(b)))) {
-      const { kind, bookmark } = turn;
-      if (rests(turn) && rows.length > 0) break;
-      const { limit, maxBytes } = roomAfter(rows, request);
-      if (limit <= 0 || maxBytes <= 0 || rows.some(runsAlone)) break;
-      const look = async (from = request.from, again = true): Promise<ClaimedRows> => {
-        const found = await this.#engine[kind]({
-          ...request,
-          limit,
-          maxBytes,
-          from,
-          joining: rows.length > 0,
-        });
-        for (const type of found.nextTypes) woken.add(type);
-        // If outdated keys took up the whole claim, they are corrected now.
-        return again && found.rows.length === 0 && found.nextTypes.length > 0
-          ? await look(from, false)
-          : found;
+  /** The kinds in the order of this claim. One that rests comes last. */
+  #inTurn(): Kind[] {
+    return this.#kinds.reverse().toSorted((a, b) => Number(rests(a)) - Number(rests(b)));
+  }
+
+  async #batch(request: Omit<ClaimQuery, 'joining'>, taken: Taken, kinds: readonly Kind[]): Promise<void> {
+    for (const kind of kinds) {
+      const query = taken.rest(request);
+      if (query === undefined || (query.joining && rests(kind))) return;
+      const before = taken.rows.length;
+      const look = async (from = request.from) => {
+        if (kind.keyed) await this.#keys.claim({ ...request, from }, taken);
+        else taken.add(await this.#engine.claimUnkeyed({ ...query, from }));
+        return { rows: taken.rows.slice(before) };
       };
       const began = performance.now();
-      const found = (await (request.probing ? look() : bookmark.claim(look))).rows;
+      const { rows } = await (request.probing ? look() : kind.bookmark.claim(look));
       const restMs = Math.min(MAX_REST_MS, (performance.now() - began) * REST_FACTOR);
-      turn.restsUntil = found.length === 0 && this.#busy ? began + restMs : -Infinity;
-      rows = rows.concat(found);
+      kind.restsUntil = rows.length === 0 && this.#busy ? began + restMs : -Infinity;
     }
-    return rows;
   }
 
-  async #followers(
-    request: ClaimRequest,
-    rows: readonly DriverRow[],
-    claimed: readonly ClaimedInboxMessage[],
-  ): Promise<ClaimedInboxMessage[]> {
-    const { limit, maxBytes } = roomAfter(rows, request);
-    const heads = claimed.filter((message) => message.partitionKey !== null && !needsOwnTransaction(message));
-    const depth = Math.min((request.perKey ?? 1) - 1, limit, Math.ceil(FOLLOWERS_READ / heads.length));
-    if (depth <= 0 || maxBytes <= 0 || heads.length === 0) return [];
-    return (await this.#engine.claimFollowers({ ...request, limit, maxBytes, depth, heads })).map(
-      claimedFrom,
-    );
+  async #followers(request: ClaimRequest, taken: Taken): Promise<void> {
+    const { perKey = 1 } = request;
+    const rest = taken.rest(request);
+    if (rest === undefined || perKey === 1) return;
+    const keyed = taken.rows.filter((row) => row['partition_key'] != null);
+    const heads = keyed.map(claimedFrom).filter((message) => !needsOwnTransaction(message));
+    if (heads.length === 0) return;
+    const depth = Math.min(perKey - 1, rest.limit, Math.ceil(FOLLOWERS_READ / heads.length));
+    taken.add(await this.#engine.claimFollowers({ ...rest, depth, heads }));
   }
 
-  async #probe(
-    request: ClaimRequest,
-    woken: Set<string>,
-  ): Promise<{ rows: DriverRow[] } & Pick<ClaimResult, 'probe'>> {
-    const lane = await this.#engine.takeProbe(
-      request,
-      Math.min(request.leaseMs, defaults.breakerMaxSeconds * 1000),
-    );
-    if (lane === undefined) return { rows: [] };
+  async #probe(request: ClaimRequest, taken: Taken): Promise<void> {
+    const holdMs = Math.min(request.leaseMs, defaults.breakerMaxSeconds * 1000);
+    const lane = await this.#engine.takeProbe(request, holdMs);
+    if (lane === undefined) return;
+    const failures = Number(lane['failures']);
+    taken.probe = { failures };
+    const first = ({ keyed }: Kind): number => Number(keyed === probesKeysFirst(failures));
+    const kinds = this.#kinds.toSorted((a, b) => first(b) - first(a));
     for (const from of new Set([probeStart(lane), undefined])) {
-      const rows = await this.#batch({ ...request, limit: 1, probing: true, from }, woken);
-      if (rows.length > 0) return { rows, probe: { failures: Number(lane['failures']) } };
+      await this.#batch({ ...request, limit: 1, probing: true, from }, taken, kinds);
+      if (taken.rows.length > 0) return;
     }
     // With nothing to probe, the type would stay unavailable, and its alarm on, until the next message.
     await this.#engine.markAvailable(request);
-    return { rows: [] };
   }
 
-  async #giveUp(row: DriverRow, request: ClaimRequest, woken: Set<string>): Promise<ClaimResult> {
+  async #giveUp(row: DriverRow, request: ClaimRequest, woken: ReadonlySet<string>): Promise<ClaimResult> {
     const reason = killedReason(Number(row['lost_leases']));
     const exhausted = { message: claimedFrom(row), reason, retryInSeconds: undefined };
     const { settled, ended, nextTypes } = await markFailed(this.#engine, [exhausted], request);
@@ -219,32 +208,13 @@ export class Claimer {
   }
 }
 
-/**
- * Probes take the newest message, one in between and the front one in turn, so bad messages cannot hide the good ones.
- * The one in between is found by bisection and at random in turn, as in the relay.
- */
-function probeStart({ failures, lowest, highest }: DriverRow): string | undefined {
-  const turn = Number(failures) % 3;
-  if (turn === 0 || highest == null) return undefined;
-  if (turn === 1) return String(highest);
-  const step = Number(failures) % 2 === 0 ? Math.ceil(Number(failures) / 6) : randomInt(1, 2 ** 32);
-  return bisect(String(lowest), String(highest), step);
+function rests({ restsUntil }: Kind): boolean {
+  return restsUntil > performance.now();
 }
 
 /** The reason stored with a message that used up its attempts by losing leases. */
 export function killedReason(lostLeases: number): string {
   return `The function was killed or frozen while handling this message: the lease expired ${lostLeases === 1 ? 'once' : `${lostLeases} times`}. Look for an out-of-memory error, a timeout or a process exit.`;
-}
-
-function roomAfter(rows: readonly DriverRow[], { limit, maxBytes }: ClaimRequest) {
-  return {
-    limit: limit - rows.length,
-    maxBytes: rows.reduce((left, row) => left - Number(row['bytes']), maxBytes),
-  };
-}
-
-function runsAlone(row: DriverRow): boolean {
-  return isTrue(row['alone']);
 }
 
 function claimedFrom(row: DriverRow): ClaimedInboxMessage {

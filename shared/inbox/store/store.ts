@@ -126,6 +126,8 @@ export interface ClaimRequest extends InboxLane, FailurePolicy {
   readonly perKey?: number | undefined;
   readonly maxBytes: number;
   readonly leaseMs: number;
+  /** How long it may wait for a due key that another transaction has locked, while it holds nothing. @default 0 */
+  readonly waitMs?: number | undefined;
   /** The handler's own retries, written to the rows it claims. @default each row keeps its own */
   readonly maxRetries?: number | undefined;
   /** The handler's rate, which `limit` already obeys. Without one, the store may drop the type's start log. */
@@ -143,6 +145,10 @@ export interface ClaimResult {
   readonly exhausted?: FailedHandling;
   /** The type is unavailable after this many failures in a row, and the only message is its probe. */
   readonly probe?: { readonly failures: number };
+  /** It took fewer than `limit` for another reason than a lack of due messages, such as `maxBytes`. */
+  readonly more?: true;
+  /** Why a statement failed after these messages were leased. */
+  readonly brokeOff?: string;
   /** Types that became due because this claim moved a key on. Wake them. */
   readonly nextTypes: readonly string[];
 }

@@ -23,6 +23,9 @@ export type Turn = 'claim' | 'wait' | 'pass';
 
 const PROBE_WAITS = 'The probe message lost a lease before, so it waits until it can run alone';
 
+/** The longest wait for a locked key. It comes out of the handler's time, so it is also at most a tenth of that. */
+const KEY_WAIT_MS = 1_000;
+
 /** Decides when one type claims during a run, and makes its claims. A `ClaimRunner` handles each of them. */
 export class LaneRunner<Payload, Tx> {
   readonly #settings: HandleSettings<Payload, Tx>;
@@ -86,7 +89,7 @@ export class LaneRunner<Payload, Tx> {
 
   /** Claims messages and hands them to the slots. It does not wait for them. Never rejects. */
   async claim(): Promise<void> {
-    const { keepLeased, deadline, leaseMs, marginMs, telemetry, messageType } = this.#settings;
+    const { keepLeased, deadline, leaseMs, marginMs, messageType } = this.#settings;
     const asked = instant();
     // Our deadline starts before the database's lease does, so it ends first.
     const lease = keepLeased ? deadline : Deadline.in(leaseMs - marginMs);
@@ -96,7 +99,7 @@ export class LaneRunner<Payload, Tx> {
     run.open();
     const claim = await this.#take(lease).catch((error: unknown) => {
       // Running messages may hold all the connections there are, so a failed claim does not end a busy run.
-      if (busy) telemetry.logger.warn('A claim failed', { messageType, reason: errorText(error) });
+      if (busy) this.#warnFailed(errorText(error));
       else run.breakOff(error);
       this.#state.supply.claimFailed();
     });
@@ -132,7 +135,8 @@ export class LaneRunner<Payload, Tx> {
     const policy = { onFailedKey, hasOnFailed, maxRetries };
     const limit = claimSize(this.#settings, this.#capacity(lease), this.#singly);
     const size = { limit, maxBytes, ...(batched && { perKey: batchSize }) };
-    const request = { consumer, messageType, leaseMs, rate, ...size, ...policy };
+    const waitMs = Math.min(KEY_WAIT_MS, this.#leftMs(lease) / 10);
+    const request = { consumer, messageType, leaseMs, waitMs, rate, ...size, ...policy };
     supply.claimBegins();
     const claim = await (allowance ? allowance.claim(request) : store.claim(request));
     this.#run.noteTimeLeft(this.#leftMs(lease));
@@ -141,6 +145,7 @@ export class LaneRunner<Payload, Tx> {
       return undefined;
     }
     supply.claimEnded(claim, allowance?.granted ?? limit);
+    if (claim.brokeOff) this.#warnFailed(claim.brokeOff);
     watch.noteClaim(claim);
     tally.add('claimed', this.#settings, claim.messages.length);
     if (claim.exhausted) tally.failure(claim.exhausted, policy);
@@ -197,6 +202,11 @@ export class LaneRunner<Payload, Tx> {
     if (settler.error !== undefined) run.loseDatabase(settler.error);
     if (probe) this.#probing = false;
     run.close();
+  }
+
+  #warnFailed(reason: string): void {
+    const { telemetry, messageType } = this.#settings;
+    telemetry.logger.warn('A claim failed', { messageType, reason });
   }
 
   #capacity(lease: Deadline): Capacity {

@@ -11,7 +11,7 @@ export const POLL_MS = defaults.pollSeconds * 1000;
  *
  * | state     | the last claim           | the next one is wanted                                     |
  * |-----------|--------------------------|------------------------------------------------------------|
- * | `due`     | was full, or a wake came | now                                                        |
+ * | `due`     | was cut, or a wake came  | now                                                        |
  * | `short`   | took less than it could  | when one of the type's jobs ends, or at the next poll      |
  * | `empty`   | took nothing             | after a failure or the type's last job, or at a poll       |
  * | `at rate` | had to wait for the rate | when the rate allows the next start                        |
@@ -63,9 +63,9 @@ export class Supply {
   }
 
   /** @param limit how many messages the claim could have taken */
-  claimEnded({ messages, exhausted }: ClaimResult, limit: number): void {
+  claimEnded({ messages, exhausted, more }: ClaimResult, limit: number): void {
     this.#backlog = messages.length >= limit;
-    if (this.#backlog || exhausted) this.#state = 'due';
+    if (this.#backlog || more || exhausted) this.#state = 'due';
     // A wake that came during the claim stays, because the claim may not have seen its message.
     else if (messages.length > 0 && !this.hasWork) this.#state = 'short';
   }

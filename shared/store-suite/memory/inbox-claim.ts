@@ -40,7 +40,9 @@ export class MemoryClaims {
     if (due.length === 0) this.tables.outages.delete(lane);
     if (!outage || due.length === 0) {
       const records = alone ? [lost] : [...due, ...this.#followers(due, request)];
-      return { ...nothing, messages: markFollowed(this.#take(records, request)), alone };
+      const messages = markFollowed(this.#take(records, request));
+      const more = messages.length < Math.min(records.length, request.limit);
+      return { ...nothing, messages, alone, ...(more && { more }) };
     }
     if (!this.tables.broken('every worker gets a probe')) outage.until = now() + request.leaseMs;
     const { failures } = outage;

@@ -1,30 +1,17 @@
 import type { DriverRow } from '../../../core/values.ts';
-import {
-  type ClaimedRows,
-  type ClaimQuery,
-  type FollowerQuery,
-  LEASE_EXPIRED,
-} from '../../../inbox/store/claim.ts';
+import { type FollowerQuery, LEASE_EXPIRED } from '../../../inbox/store/claim.ts';
+import type { KeyLease } from '../../../inbox/store/keys.ts';
 import { ON_FAILED_TRIES } from '../../../inbox/store/settle.ts';
+import type { ClaimQuery } from '../../../inbox/store/taken.ts';
 import type { InboxDatabase } from '../driver/database.ts';
 import { execute } from '../driver/execute.ts';
 import { type Placeholders, statement } from '../driver/statement.ts';
 import type { Names } from '../names.ts';
 import { iso } from '../operations/shared.ts';
 import { oneMore, PENDING, PROCESSING } from '../sql.ts';
-import {
-  changeUnderKeys,
-  givenKeys,
-  headFrom,
-  headOf,
-  KEYS,
-  keyIn,
-  keyValues,
-  sameKey,
-  standing,
-  UNKNOWN_HEAD,
-} from './keys.ts';
-import { laneIsActive, unblockedKeys, unkeyedRows } from './lanes.ts';
+import { DUE, lockDue, newLease, type Search, searchOf, valuesOf } from './due.ts';
+import { givenKeys, headFrom, headOf, KEYS, keyValues, sameKey, standing } from './keys.ts';
+import { unkeyedRows } from './lanes.ts';
 import { leasesOf, withAttempt } from './settle.ts';
 
 /** Claims due messages that have no key, in one statement. */
@@ -32,32 +19,19 @@ export async function claimUnkeyed(
   database: InboxDatabase,
   names: Names,
   query: ClaimQuery,
-): Promise<ClaimedRows> {
-  const { rows } = await execute(database, claimRows(names, valuesOf(query), ...searchOf(query)));
-  return { rows, nextTypes: [] };
+): Promise<readonly DriverRow[]> {
+  return (await execute(database, claimRows(names, valuesOf(query), ...searchOf(query)))).rows;
 }
 
-/**
- * Claims the heads of due keys in two statements. The keys' leases commit first, so the heads are read in a snapshot
- * that includes everything the previous holder did. Keys whose head was not claimed are corrected and given back.
- */
-export async function claimKeyed(
+/** `KeyStatements.claimHeads`. Its snapshot is newer than the keys' leases, so it has everything their last holders did. */
+export async function claimHeads(
   database: InboxDatabase,
   names: Names,
   query: ClaimQuery,
-): Promise<ClaimedRows> {
-  const values = valuesOf(query);
-  const { rows: keys } = await execute(database, leaseKeys(names, values, ...searchOf(query)));
-  if (keys.length === 0) return { rows: [], nextTypes: [] };
-  const given = { ...values, ...keyValues(keys.map(keyIn)) };
-  const { rows } = await execute(database, claimHeads(names, given, query.perKey !== undefined));
-  const taken = new Set(rows.map((row) => row['lock_token']));
-  const left = keys.filter((key) => !taken.has(key['lock_token'])).map(keyIn);
-  const { nextTypes } = left.length > 0 ? await changeUnderKeys(database, names, left) : { nextTypes: [] };
-  if (rows.length > 0 || !keys.some((key) => key['unknown'])) return { rows, nextTypes };
-  // Keys with an unknown head took up this claim, and there may be work behind them.
-  const behind = await claimKeyed(database, names, query);
-  return { rows: behind.rows, nextTypes: [...nextTypes, ...behind.nextTypes] };
+  keys: readonly KeyLease[],
+): Promise<readonly DriverRow[]> {
+  const values = { ...valuesOf(query), ...keyValues(keys) };
+  return (await execute(database, claimFront(names, values, query.perKey !== undefined))).rows;
 }
 
 /** `ClaimStatements.claimFollowers`. */
@@ -70,19 +44,7 @@ export async function claimFollowers(
   return (await execute(database, claimBehind(names, values))).rows;
 }
 
-const DUE = ['consumer', 'messageType', 'limit', 'leaseMs', 'source', 'from'] as const;
 const CHOICE = ['maxBytes', 'maxRetries', 'joining'] as const;
-
-function valuesOf(query: ClaimQuery) {
-  return { ...query, source: query.source, from: query.from, maxRetries: query.maxRetries };
-}
-
-/** The variants of a search for due rows. */
-type Search = [probing: boolean, hasStart: boolean];
-
-function searchOf({ probing = false, from }: ClaimQuery): Search {
-  return [probing, from !== undefined];
-}
 
 /**
  * The update finds its rows by `ctid`, which the lock keeps stable, so it needs no second index lookup. A row that
@@ -98,7 +60,8 @@ const claimRows = statement({
   FROM ${names.inbox} AS i
   WHERE ${unkeyedRows($)} AND ${claimable('i', $)}`;
     return `
-WITH ${lockDue(names, $, search, candidates, 'sequence')}, ${choose($)}, claimed AS (
+WITH ${lockDue(names, $, search, candidates, 'sequence')},
+due AS (${upToCut('ready', $)} UNION ALL ${upToCut('waited', $)}), ${choose($)}, claimed AS (
   UPDATE ${names.inbox} AS i SET ${countAttempt($)}, ${newLease($)}
   FROM chosen AS c WHERE i.ctid = c.tid
   RETURNING ${claimedColumns}
@@ -107,26 +70,7 @@ SELECT * FROM claimed ORDER BY sequence, id`;
   },
 });
 
-/** Waiting and blocked keys lie outside the index ranges read here, so they cost nothing. */
-const leaseKeys = statement({
-  parameters: DUE,
-  prepared: true,
-  writes: true,
-  sql(names, $, ...search: Search) {
-    const candidates = `
-  SELECT ctid AS tid, head_sequence FROM ${names.keys}
-  WHERE ${unblockedKeys($)} AND locked_until_utc <= now()`;
-    return `
-WITH ${lockDue(names, $, search, candidates, 'head_sequence')},
-chosen AS MATERIALIZED (SELECT * FROM due ORDER BY head_sequence LIMIT ${$.limit}::bigint)
-UPDATE ${names.keys} AS k SET ${newLease($)}
-FROM chosen AS c WHERE k.ctid = c.tid
-RETURNING k.consumer, k.source, k.partition_key, k.lock_token, k.head_sequence = ${UNKNOWN_HEAD} AS unknown`;
-  },
-});
-
-/** A head takes its key's token and expiry, so the two leases are one. */
-const claimHeads = statement({
+const claimFront = statement({
   parameters: [...KEYS, 'messageType', 'limit', ...CHOICE],
   prepared: true,
   writes: true,
@@ -192,31 +136,18 @@ SELECT * FROM claimed ORDER BY sequence, id`,
 });
 
 /**
- * The CTE `due`: candidates from the ready index and the waiting index. SKIP LOCKED gives concurrent claims different
- * rows. Without MATERIALIZED the planner could run each LIMIT once per updated row.
+ * The rows of a CTE that locks them, up to the first that ends the claim. The server reads a CTE only as far as it is
+ * asked to, so it locks no row behind that one.
  */
-function lockDue(
-  names: Names,
-  $: Placeholders<(typeof DUE)[number]>,
-  [probing, hasStart]: Search,
-  candidates: string,
-  sequence: string,
-): string {
-  const part = (due: string, order: string): string => `${candidates}
-    AND ${due} AND (${$.source}::text IS NULL OR source::text = ${$.source}::text) AND ${laneIsActive(names, $, probing)}
-  ORDER BY ${order} LIMIT ${$.limit}::bigint FOR UPDATE SKIP LOCKED`;
-  // Without a start, rows that have no sequence count too. One condition for both cases could not use the index.
-  const start = hasStart ? `${sequence} >= ${$.from}::bigint` : `${$.from}::bigint IS NULL`;
-  const ready = `next_attempt_at_utc IS NULL AND ${start}`;
-  const waited = probing && hasStart ? 'false' : 'next_attempt_at_utc <= now()';
-  return `ready AS MATERIALIZED (${part(ready, sequence)}
-), waited AS MATERIALIZED (${part(waited, 'next_attempt_at_utc')}
-), due AS (SELECT * FROM ready UNION ALL SELECT * FROM waited)`;
+function upToCut(cte: string, $: Placeholders<'maxBytes'>): string {
+  return `(SELECT * FROM ${cte} LIMIT (
+  SELECT place FROM (
+    SELECT ${lostLease} AS alone, row_number() OVER earlier AS place, sum(bytes) OVER earlier AS bytes_so_far
+    FROM ${cte} WINDOW earlier AS (ROWS UNBOUNDED PRECEDING)
+  ) AS r WHERE alone OR bytes_so_far > ${$.maxBytes}::bigint LIMIT 1))`;
 }
 
-function newLease($: Placeholders<'leaseMs'>): string {
-  return `lock_token = gen_random_uuid(), locked_until_utc = clock_timestamp() + ${$.leaseMs}::float8 * interval '1 millisecond'`;
-}
+const lostLease = `(state = ${PROCESSING} OR lost_leases > 0)`;
 
 /** Not leased. That includes a row another program marked Processing without a lease, which would otherwise be stuck. */
 function claimable(row: string, $: Placeholders<'joining'>): string {
@@ -224,9 +155,8 @@ function claimable(row: string, $: Placeholders<'joining'>): string {
     AND (NOT ${$.joining}::boolean OR (${row}.state = ${PENDING} AND ${row}.lost_leases = 0))`;
 }
 
-/** The CTE `chosen`: the first due row that must run alone, or else as many as the limits allow, but at least one. */
-function choose($: Placeholders<'limit' | 'maxBytes' | 'maxRetries'>): string {
-  const lostLease = `(state = ${PROCESSING} OR lost_leases > 0)`;
+/** The CTE `chosen`: the first due row that must run alone, or else as many as the limits allow. A claim takes at least one. */
+function choose($: Placeholders<'limit' | (typeof CHOICE)[number]>): string {
   return `chosen AS MATERIALIZED (
   SELECT * FROM (
     SELECT *, bool_or(${lostLease}) OVER () AS alone,
@@ -235,7 +165,7 @@ function choose($: Placeholders<'limit' | 'maxBytes' | 'maxRetries'>): string {
       row_number() OVER (ORDER BY NOT ${lostLease}, sequence, id) AS place,
       sum(bytes) OVER (ORDER BY sequence, id) AS bytes_so_far
     FROM due
-  ) AS d WHERE place = 1 OR (NOT alone AND place <= ${$.limit}::bigint AND bytes_so_far <= ${$.maxBytes}::bigint)
+  ) AS d WHERE (place = 1 AND NOT ${$.joining}::boolean) OR (NOT alone AND place <= ${$.limit}::bigint AND bytes_so_far <= ${$.maxBytes}::bigint)
 )`;
 }
 

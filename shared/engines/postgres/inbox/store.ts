@@ -6,7 +6,7 @@ import { shielded } from '../driver/execute.ts';
 import { type Names, namesOf, type PostgresTables } from '../names.ts';
 import { legacyIndexesSql } from '../schema/check.ts';
 import { addRows } from './add.ts';
-import { claimFollowers, claimKeyed, claimUnkeyed } from './claim.ts';
+import { claimFollowers, claimHeads, claimUnkeyed } from './claim.ts';
 import { findRows } from './find.ts';
 import { ingestRows } from './ingest.ts';
 import { changeUnderKeys } from './keys.ts';
@@ -18,6 +18,7 @@ import {
   secondsToNextDue,
   takeProbe,
 } from './lanes.ts';
+import { keyLeases } from './lease-keys.ts';
 import { limitStatements } from './limits.ts';
 import { markProcessed } from './mark.ts';
 import { receipts } from './receipts.ts';
@@ -49,7 +50,7 @@ export function postgresInboxStore(
     takeProbe: (lane, holdMs) => takeProbe(database, names, lane, holdMs),
     secondsToNextDue: (lane) => secondsToNextDue(database, names, lane),
     claimUnkeyed: (query) => claimUnkeyed(database, names, query),
-    claimKeyed: (query) => claimKeyed(database, names, query),
+    claimHeads: (query, keys) => claimHeads(database, names, query, keys),
     claimFollowers: (query) => claimFollowers(database, names, query),
     markProcessed: (executor, messages, last) => markProcessed(executor, names, messages, last),
     failing: (rows) => failing(names, rows),
@@ -58,6 +59,7 @@ export function postgresInboxStore(
     write: (write) => write(database),
     writeUnderKeys: (keys, write, within) => changeUnderKeys(database, names, keys, write, within),
 
+    ...keyLeases(database, names),
     ...limitStatements(database, names),
     ...receipts(names),
   });

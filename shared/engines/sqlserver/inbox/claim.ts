@@ -1,18 +1,16 @@
 import type { DriverRow } from '../../../core/values.ts';
-import {
-  type ClaimedRows,
-  type ClaimQuery,
-  type FollowerQuery,
-  LEASE_EXPIRED,
-} from '../../../inbox/store/claim.ts';
+import { type FollowerQuery, LEASE_EXPIRED } from '../../../inbox/store/claim.ts';
+import type { KeyLease } from '../../../inbox/store/keys.ts';
 import { ON_FAILED_TRIES } from '../../../inbox/store/settle.ts';
+import type { ClaimQuery } from '../../../inbox/store/taken.ts';
 import { digestFrom, digestHex, digestOf } from '../digest.ts';
 import type { InboxDatabase } from '../driver/database.ts';
-import { besides, claiming, type FilteredIndex, reserving, rowsIn, seek, taking, writing } from '../hints.ts';
-import { binary, literal, type Names } from '../names.ts';
-import { atomically, free, idText, iso, later, now, oneMore } from '../sql.ts';
-import { changeUnderKeys, frontOf, headOf, type KeyLease, lockKeys } from './keys.ts';
-import { lane, laneIsActive } from './lanes.ts';
+import { besides, reserving, taking, writing } from '../hints.ts';
+import { literal, type Names } from '../names.ts';
+import { atomically, free, idText, iso, now, oneMore } from '../sql.ts';
+import { dueValues, findDue, newLease } from './due.ts';
+import { distinctKeys, frontOf, headOf, lockKeys } from './keys.ts';
+import { lane } from './lanes.ts';
 import { withAttempt } from './settle.ts';
 
 /** Claims due messages that have no key, in one statement. */
@@ -20,53 +18,24 @@ export async function claimUnkeyed(
   database: InboxDatabase,
   names: Names,
   query: ClaimQuery,
-): Promise<ClaimedRows> {
+): Promise<readonly DriverRow[]> {
   const columns = 'i.[Id], i.[Sequence], DATALENGTH(i.[Payload]) AS [Size], i.[State], i.[LostLeases]';
-  const due = lockDue(names, query, 'i', columns, claimable('i', '@p8'));
+  const due = findDue(names, query, 'i', columns, claimable('i', '@p8'));
   const text = claimFrom(names, due, newLease, { maxBytes: '@p6', maxRetries: '@p7', joining: '@p8' });
   const values = [...dueValues(query), query.maxBytes, query.maxRetries ?? null, query.joining];
-  const { rows } = await database.query(text, values);
-  return { rows: inOrder(rows), nextTypes: [] };
+  return inOrder((await database.query(text, values)).rows);
 }
 
 /**
- * Claims the heads of due keys in two statements. The keys' leases commit first, so no other claim can take a key while
- * its head is read. Keys whose head was not claimed are corrected and given back.
+ * `KeyStatements.claimHeads`. The keys arrive oldest head first. Locked in that order, this claim could hold B and wait for
+ * A while an ingest holds A and waits for B.
  */
-export async function claimKeyed(
+export async function claimHeads(
   database: InboxDatabase,
   names: Names,
   query: ClaimQuery,
-): Promise<ClaimedRows> {
-  const leased = await leaseKeys(database, names, query);
-  const keys = leased.rows.map((row): KeyLease => ({ key: String(row['key']), token: String(row['token']) }));
-  if (keys.length === 0) return { rows: [], nextTypes: [] };
-  const { rows } = await claimHeads(database, names, query, keys);
-  const taken = new Set(rows.map((row) => row['lock_token']));
-  const left = keys.filter(({ token }) => !taken.has(token));
-  const nextTypes = left.length > 0 ? (await changeUnderKeys(database, names, left)).nextTypes : [];
-  return { rows: inOrder(rows), nextTypes };
-}
-
-/** Waiting and blocked keys lie outside the index ranges read here, so they cost nothing. */
-function leaseKeys(database: InboxDatabase, names: Names, query: ClaimQuery) {
-  const due = lockDue(names, query, 'k', 'k.[KeyDigest], k.[HeadSequence]', `k.[LockedUntilUtc] <= ${now}`);
-  return database.query(
-    `
-UPDATE k SET ${newLease}
-OUTPUT CONVERT(NCHAR(64), inserted.[KeyDigest], 2) AS [key], ${idText('inserted.[LockToken]')} AS [token]
-FROM (SELECT TOP (@p2) f.[KeyDigest] FROM (${due}) AS f ORDER BY f.[HeadSequence]) AS c
-INNER LOOP JOIN ${names.keys} AS k ${taking} ON k.[KeyDigest] = c.[KeyDigest]
-WHERE k.[LockedUntilUtc] <= ${now}`,
-    dueValues(query),
-  );
-}
-
-/**
- * A head takes its key's token and expiry, so the two leases are one. The keys arrive oldest head first. Locked in that order,
- * this claim could hold B and wait for A while an ingest holds A and waits for B.
- */
-function claimHeads(database: InboxDatabase, names: Names, query: ClaimQuery, keys: readonly KeyLease[]) {
+  keys: readonly KeyLease[],
+): Promise<readonly DriverRow[]> {
   const { consumer, messageType, limit, maxBytes, maxRetries = null, joining } = query;
   const due = `
       SELECT h.[Id], h.[Sequence], DATALENGTH(m.[Payload]) AS [Size], m.[State], m.[LostLeases], k.[LockToken] AS [Token], k.[LockedUntilUtc] AS [LeasedUntil]
@@ -80,12 +49,14 @@ function claimHeads(database: InboxDatabase, names: Names, query: ClaimQuery, ke
   const values = [
     digestOf(consumer, messageType),
     limit,
-    JSON.stringify(keys),
+    JSON.stringify(distinctKeys(keys)),
     maxBytes,
     maxRetries,
     joining,
   ];
-  return database.query(atomically(`${lockKeys(names, { list: '@p3' })}${text};`), values);
+  return inOrder(
+    (await database.query(atomically(`${lockKeys(names, { list: '@p3' })}${text};`), values)).rows,
+  );
 }
 
 /** `ClaimStatements.claimFollowers`. A row that another session has locked ends its key's run, so that none passes it. */
@@ -127,32 +98,6 @@ WHERE ${besides('i.[State] = 0')};`;
   return inOrder((await database.query(atomically(`${lockKeys(names)}${text}`), values)).rows);
 }
 
-/** The values of `lockDue` and `newLease`, from `@p1` on. */
-function dueValues({ consumer, messageType, limit, leaseMs, source, from }: ClaimQuery): unknown[] {
-  return [digestOf(consumer, messageType), limit, leaseMs, source ?? null, from ?? null];
-}
-
-/** Where a claim finds unkeyed messages (`i`) and keys (`k`). */
-const queues = {
-  i: { ready: 'inbox_index_ready', waiting: 'inbox_index_waiting', sequence: 'i.[Sequence]' },
-  k: { ready: 'keys_index_due', waiting: 'keys_index_waiting', sequence: 'k.[HeadSequence]' },
-} as const;
-
-/** Candidates from the ready index and the waiting index. They are locked as they are read, skipping locked rows. */
-function lockDue(names: Names, query: ClaimQuery, row: 'i' | 'k', columns: string, unleased: string): string {
-  const { ready, waiting, sequence } = queues[row];
-  const front = (index: FilteredIndex, due: string, order: string): string => `
-    SELECT * FROM (SELECT TOP (@p2) ${columns} FROM ${rowsIn(names, index, row, seek, claiming)}
-      AND ${row}.[LaneDigest] = ${lane} AND ${due} AND ${unleased} AND ${laneIsActive(names, query.probing)}
-      AND (@p4 IS NULL OR ${row}.[Source] = ${binary('CONVERT(NVARCHAR(200), @p4)')}) ORDER BY ${order}) AS q`;
-  const next = `${row}.[NextAttemptAtUtc]`;
-  const start = query.from === undefined ? '@p5 IS NULL' : `${sequence} >= CONVERT(BIGINT, @p5)`;
-  return `${front(ready, start, sequence)}
-    UNION ALL${front(waiting, `${next} <= ${now}${query.probing ? ' AND @p5 IS NULL' : ''}`, next)}`;
-}
-
-const newLease = `[LockToken] = NEWID(), [LockedUntilUtc] = ${later('@p3')}`;
-
 const keysLease = '[LockToken] = c.[Token], [LockedUntilUtc] = c.[LeasedUntil]';
 
 function claimable(row: string, joining: string): string {
@@ -160,8 +105,8 @@ function claimable(row: string, joining: string): string {
 }
 
 /**
- * Claims the first due row that must run alone, or else as many as the limits allow, but at least one. The loop join
- * reads the candidates once. The update checks each row again, so two workers never share one even if a lock was lost.
+ * Claims the first due row that must run alone, or else as many as the limits allow. A claim takes at least one. The loop
+ * join reads the candidates once. The update checks each row again, so two workers never share one even if a lock was lost.
  */
 function claimFrom(
   names: Names,
@@ -177,7 +122,7 @@ FROM (
       ROW_NUMBER() OVER (ORDER BY ${lostLease} DESC, f.[Sequence], f.[Id]) AS [Place],
       SUM(f.[Size]) OVER (ORDER BY f.[Sequence], f.[Id] ROWS UNBOUNDED PRECEDING) AS [SizeSoFar]
     FROM (${due}) AS f
-  ) AS p WHERE p.[Place] = 1 OR (p.[Alone] = 0 AND p.[Place] <= @p2 AND p.[SizeSoFar] <= ${maxBytes})
+  ) AS p WHERE (p.[Place] = 1 AND ${joining} = 0) OR (p.[Alone] = 0 AND p.[Place] <= @p2 AND p.[SizeSoFar] <= ${maxBytes})
 ) AS c
 INNER LOOP JOIN ${names.inbox} AS i ${taking} ON i.[Id] = c.[Id]
 WHERE ${besides(`i.[ProcessedAtUtc] IS NULL AND ${claimable('i', joining)}`)}`;

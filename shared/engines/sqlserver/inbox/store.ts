@@ -5,7 +5,7 @@ import { type Names, sqlServerNames, type TableOptions } from '../names.ts';
 import { hinted, hintedDatabase } from '../plan-hints.ts';
 import { legacyIdentity } from '../schema/legacy-identity.ts';
 import { addRows } from './add.ts';
-import { claimFollowers, claimKeyed, claimUnkeyed } from './claim.ts';
+import { claimFollowers, claimHeads, claimUnkeyed } from './claim.ts';
 import { findRows } from './find.ts';
 import { ingestRows } from './ingest.ts';
 import { changeUnderKeys, distinctKeys } from './keys.ts';
@@ -17,6 +17,7 @@ import {
   secondsToNextDue,
   takeProbe,
 } from './lanes.ts';
+import { keyLeases } from './lease-keys.ts';
 import { limitStatements } from './limits.ts';
 import { receipts } from './receipts.ts';
 import { failing, markProcessed, releasing, renew } from './settle.ts';
@@ -48,7 +49,7 @@ export function sqlServerInboxStore<Tx>(
     takeProbe: (lane, holdMs) => takeProbe(source, names, lane, holdMs),
     secondsToNextDue: (lane) => secondsToNextDue(source, names, lane),
     claimUnkeyed: (query) => claimUnkeyed(source, names, query),
-    claimKeyed: (query) => claimKeyed(source, names, query),
+    claimHeads: (query, keys) => claimHeads(source, names, query, keys),
     claimFollowers: (query) => claimFollowers(source, names, query),
     markProcessed: (executor, messages) => markProcessed(hinted(executor, names), names, messages),
     failing: (rows) => failing(names, rows),
@@ -60,6 +61,7 @@ export function sqlServerInboxStore<Tx>(
         within: within && hinted(within, names),
       }),
 
+    ...keyLeases(source, names),
     ...limitStatements(source, names),
     ...receipts(names),
   });

@@ -1,8 +1,10 @@
 import pg from 'pg';
 import { afterAll, assert, beforeAll, describe, expect, test } from 'vitest';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
-import { claimKeyed, claimUnkeyed } from '../../../../../shared/engines/postgres/inbox/claim.ts';
+import type { InboxDatabase } from '../../../../../shared/engines/postgres/driver/database.ts';
+import { claimHeads, claimUnkeyed } from '../../../../../shared/engines/postgres/inbox/claim.ts';
 import { insertNew } from '../../../../../shared/engines/postgres/inbox/ingest.ts';
+import { keyLeases } from '../../../../../shared/engines/postgres/inbox/lease-keys.ts';
 import { postgresInboxStore } from '../../../../../shared/engines/postgres/inbox/store.ts';
 import { claimRequest, inboxRow, limits } from '../../../../support/inbox-rows.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
@@ -71,6 +73,10 @@ function sequential(plan: Plan): string[] {
   return [...own.filter((name) => name !== 'inbox_lanes'), ...(plan.Plans ?? []).flatMap(sequential)];
 }
 
+async function claimKeyed(on: InboxDatabase, given: typeof query) {
+  return await claimHeads(on, names, given, (await keyLeases(on, names).leaseKeys(given)).leased);
+}
+
 /** What a claim of a type's due messages reads: the unkeyed, the keys' leases, the keys' heads. */
 async function claimOf(messageType: string) {
   const costs: Awaited<ReturnType<typeof explain>>[] = [];
@@ -84,7 +90,7 @@ async function claimOf(messageType: string) {
     },
   };
   await claimUnkeyed(explaining, names, { ...query, messageType });
-  await claimKeyed(explaining, names, { ...query, messageType });
+  await claimKeyed(explaining, { ...query, messageType });
   const [unkeyed, keyed, heads] = costs;
   assert(unkeyed && keyed && heads);
   await db.pool.query(
@@ -135,8 +141,8 @@ test('claims are heap-only updates: no index is written', async () => {
     await client.query('BEGIN');
     const own = { begin: () => database.begin(limits), query: client.query.bind(client) };
     const unkeyedRows = await claimUnkeyed(own, names, query);
-    const keyedRows = await claimKeyed(own, names, query);
-    expect([unkeyedRows.rows.length, keyedRows.rows.length]).toEqual([50, 50]);
+    const keyedRows = await claimKeyed(own, query);
+    expect([unkeyedRows.length, keyedRows.length]).toEqual([50, 50]);
     const { rows } = await client.query(
       `SELECT relname, n_tup_upd::int AS updates, n_tup_hot_upd::int AS heap_only FROM pg_stat_xact_user_tables
        WHERE relname IN ('inbox_messages', 'inbox_keys') ORDER BY relname`,

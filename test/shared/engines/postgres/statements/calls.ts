@@ -6,10 +6,11 @@ import { assert, vi } from 'vitest';
 import type { PostgresDatabase } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import {
   claimFollowers,
-  claimKeyed,
+  claimHeads,
   claimUnkeyed,
 } from '../../../../../shared/engines/postgres/inbox/claim.ts';
 import { applyKeyPolicy, takeProbe } from '../../../../../shared/engines/postgres/inbox/lanes.ts';
+import { keyLeases } from '../../../../../shared/engines/postgres/inbox/lease-keys.ts';
 import { markProcessed } from '../../../../../shared/engines/postgres/inbox/mark.ts';
 import { postgresInboxStore } from '../../../../../shared/engines/postgres/inbox/store.ts';
 import { postgresOutboxStore as publicStore } from '../../../../../shared/engines/postgres/index.ts';
@@ -132,11 +133,10 @@ export async function inbox(database: PostgresDatabase, note: Note): Promise<voi
     claimed = [...(await store.claim(request)).messages, ...(await store.claim(request)).messages];
   });
   await step('claim from a bookmark', () => claimUnkeyed(database, names, { ...query, from: '1' }));
-  await step('claim keys for a probe', () =>
-    claimKeyed(database, names, { ...query, probing: true, from: '1' }),
-  );
-  await store.ingest([inboxRow({ partitionKey: 'batch' })]);
-  await step('claim keys for batches', () => claimKeyed(database, names, { ...query, perKey: 50 }));
+  const keys = keyLeases(database, names);
+  await step('lease keys for a probe', () => keys.leaseKeys({ ...query, probing: true, from: '1' }));
+  await step('wait for a key', () => keys.leaseLockedKey(query, keyed, 1_000));
+  await step('claim heads for batches', () => claimHeads(database, names, { ...query, perKey: 50 }, [keyed]));
   await step('claim followers', () =>
     claimFollowers(database, names, { ...query, depth: 49, heads: claimed }),
   );

@@ -751,20 +751,32 @@ LIMIT $4;
 
 -- inbox: claim | prepared | settings restored before it runs
 WITH ready AS MATERIALIZED (
-  SELECT ctid AS tid, head_sequence FROM "public"."inbox_keys"
+  SELECT ctid AS tid, head_sequence, consumer, source, partition_key FROM "public"."inbox_keys"
   WHERE consumer::text = $1::text AND head_type::text = $2::text AND NOT blocked AND locked_until_utc <= now()
     AND next_attempt_at_utc IS NULL AND $6::bigint IS NULL AND ($5::text IS NULL OR source::text = $5::text) AND NOT EXISTS (SELECT FROM "public"."inbox_lanes" WHERE consumer::text = $1::text AND message_type::text = $2::text AND (((paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now())) OR coalesce(throttled_until_utc > now(), false)) OR unavailable_until_utc IS NOT NULL))
   ORDER BY head_sequence LIMIT $3::bigint FOR UPDATE SKIP LOCKED
 ), waited AS MATERIALIZED (
-  SELECT ctid AS tid, head_sequence FROM "public"."inbox_keys"
+  SELECT ctid AS tid, head_sequence, consumer, source, partition_key FROM "public"."inbox_keys"
   WHERE consumer::text = $1::text AND head_type::text = $2::text AND NOT blocked AND locked_until_utc <= now()
     AND next_attempt_at_utc <= now() AND ($5::text IS NULL OR source::text = $5::text) AND NOT EXISTS (SELECT FROM "public"."inbox_lanes" WHERE consumer::text = $1::text AND message_type::text = $2::text AND (((paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now())) OR coalesce(throttled_until_utc > now(), false)) OR unavailable_until_utc IS NOT NULL))
   ORDER BY next_attempt_at_utc LIMIT $3::bigint FOR UPDATE SKIP LOCKED
 ), due AS (SELECT * FROM ready UNION ALL SELECT * FROM waited),
-chosen AS MATERIALIZED (SELECT * FROM due ORDER BY head_sequence LIMIT $3::bigint)
-UPDATE "public"."inbox_keys" AS k SET lock_token = gen_random_uuid(), locked_until_utc = clock_timestamp() + $4::float8 * interval '1 millisecond'
-FROM chosen AS c WHERE k.ctid = c.tid
-RETURNING k.consumer, k.source, k.partition_key, k.lock_token, k.head_sequence = -9223372036854775807 AS unknown;
+chosen AS MATERIALIZED (SELECT tid FROM due ORDER BY head_sequence LIMIT $3::bigint), leased AS (
+  UPDATE "public"."inbox_keys" AS k SET lock_token = gen_random_uuid(), locked_until_utc = clock_timestamp() + $4::float8 * interval '1 millisecond'
+  FROM chosen AS c WHERE k.ctid = c.tid
+  RETURNING k.consumer, k.source, k.partition_key, k.lock_token, k.head_sequence = -9223372036854775807 AS unknown
+)
+SELECT * FROM leased
+UNION ALL SELECT consumer, source, partition_key, NULL, false FROM ((
+  SELECT ctid AS tid, head_sequence, consumer, source, partition_key FROM "public"."inbox_keys"
+  WHERE consumer::text = $1::text AND head_type::text = $2::text AND NOT blocked AND locked_until_utc <= now()
+    AND next_attempt_at_utc IS NULL AND $6::bigint IS NULL AND ($5::text IS NULL OR source::text = $5::text) AND NOT EXISTS (SELECT FROM "public"."inbox_lanes" WHERE consumer::text = $1::text AND message_type::text = $2::text AND (((paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now())) OR coalesce(throttled_until_utc > now(), false)) OR unavailable_until_utc IS NOT NULL))
+  ORDER BY head_sequence LIMIT least($3::bigint, 16)) UNION ALL (
+  SELECT ctid AS tid, head_sequence, consumer, source, partition_key FROM "public"."inbox_keys"
+  WHERE consumer::text = $1::text AND head_type::text = $2::text AND NOT blocked AND locked_until_utc <= now()
+    AND next_attempt_at_utc <= now() AND ($5::text IS NULL OR source::text = $5::text) AND NOT EXISTS (SELECT FROM "public"."inbox_lanes" WHERE consumer::text = $1::text AND message_type::text = $2::text AND (((paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now())) OR coalesce(throttled_until_utc > now(), false)) OR unavailable_until_utc IS NOT NULL))
+  ORDER BY next_attempt_at_utc LIMIT least($3::bigint, 16))
+) AS front WHERE tid <> ALL (ARRAY(SELECT tid FROM due));
 
 -- inbox: claim | prepared | settings restored before it runs
 WITH due AS MATERIALIZED (
@@ -787,7 +799,7 @@ WITH due AS MATERIALIZED (
       row_number() OVER (ORDER BY NOT (state = 1 OR lost_leases > 0), sequence, id) AS place,
       sum(bytes) OVER (ORDER BY sequence, id) AS bytes_so_far
     FROM due
-  ) AS d WHERE place = 1 OR (NOT alone AND place <= $6::bigint AND bytes_so_far <= $7::bigint)
+  ) AS d WHERE (place = 1 AND NOT $9::boolean) OR (NOT alone AND place <= $6::bigint AND bytes_so_far <= $7::bigint)
 ), claimed AS (
   UPDATE "public"."inbox_messages" AS i SET state = 1, max_retries = coalesce($8::int, i.max_retries),
     retry_count = CASE WHEN c.exhausted THEN i.retry_count ELSE least(i.retry_count, 2147483646) + 1 END,
@@ -819,7 +831,16 @@ WITH ready AS MATERIALIZED (
     AND (NOT $9::boolean OR (i.state = 0 AND i.lost_leases = 0))
     AND next_attempt_at_utc <= now() AND ($5::text IS NULL OR source::text = $5::text) AND NOT EXISTS (SELECT FROM "public"."inbox_lanes" WHERE consumer::text = $1::text AND message_type::text = $2::text AND (((paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now())) OR coalesce(throttled_until_utc > now(), false)) OR unavailable_until_utc IS NOT NULL))
   ORDER BY next_attempt_at_utc LIMIT $3::bigint FOR UPDATE SKIP LOCKED
-), due AS (SELECT * FROM ready UNION ALL SELECT * FROM waited), chosen AS MATERIALIZED (
+),
+due AS ((SELECT * FROM ready LIMIT (
+  SELECT place FROM (
+    SELECT (state = 1 OR lost_leases > 0) AS alone, row_number() OVER earlier AS place, sum(bytes) OVER earlier AS bytes_so_far
+    FROM ready WINDOW earlier AS (ROWS UNBOUNDED PRECEDING)
+  ) AS r WHERE alone OR bytes_so_far > $7::bigint LIMIT 1)) UNION ALL (SELECT * FROM waited LIMIT (
+  SELECT place FROM (
+    SELECT (state = 1 OR lost_leases > 0) AS alone, row_number() OVER earlier AS place, sum(bytes) OVER earlier AS bytes_so_far
+    FROM waited WINDOW earlier AS (ROWS UNBOUNDED PRECEDING)
+  ) AS r WHERE alone OR bytes_so_far > $7::bigint LIMIT 1))), chosen AS MATERIALIZED (
   SELECT * FROM (
     SELECT *, bool_or((state = 1 OR lost_leases > 0)) OVER () AS alone,
       state = 1 AND coalesce(retry_count >= final_attempt + 3,
@@ -827,7 +848,7 @@ WITH ready AS MATERIALIZED (
       row_number() OVER (ORDER BY NOT (state = 1 OR lost_leases > 0), sequence, id) AS place,
       sum(bytes) OVER (ORDER BY sequence, id) AS bytes_so_far
     FROM due
-  ) AS d WHERE place = 1 OR (NOT alone AND place <= $3::bigint AND bytes_so_far <= $7::bigint)
+  ) AS d WHERE (place = 1 AND NOT $9::boolean) OR (NOT alone AND place <= $3::bigint AND bytes_so_far <= $7::bigint)
 ), claimed AS (
   UPDATE "public"."inbox_messages" AS i SET state = 1, max_retries = coalesce($8::int, i.max_retries),
     retry_count = CASE WHEN c.exhausted THEN i.retry_count ELSE least(i.retry_count, 2147483646) + 1 END,
@@ -867,7 +888,16 @@ WITH ready AS MATERIALIZED (
     AND (NOT $9::boolean OR (i.state = 0 AND i.lost_leases = 0))
     AND next_attempt_at_utc <= now() AND ($5::text IS NULL OR source::text = $5::text) AND NOT EXISTS (SELECT FROM "public"."inbox_lanes" WHERE consumer::text = $1::text AND message_type::text = $2::text AND (((paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now())) OR coalesce(throttled_until_utc > now(), false)) OR unavailable_until_utc IS NOT NULL))
   ORDER BY next_attempt_at_utc LIMIT $3::bigint FOR UPDATE SKIP LOCKED
-), due AS (SELECT * FROM ready UNION ALL SELECT * FROM waited), chosen AS MATERIALIZED (
+),
+due AS ((SELECT * FROM ready LIMIT (
+  SELECT place FROM (
+    SELECT (state = 1 OR lost_leases > 0) AS alone, row_number() OVER earlier AS place, sum(bytes) OVER earlier AS bytes_so_far
+    FROM ready WINDOW earlier AS (ROWS UNBOUNDED PRECEDING)
+  ) AS r WHERE alone OR bytes_so_far > $7::bigint LIMIT 1)) UNION ALL (SELECT * FROM waited LIMIT (
+  SELECT place FROM (
+    SELECT (state = 1 OR lost_leases > 0) AS alone, row_number() OVER earlier AS place, sum(bytes) OVER earlier AS bytes_so_far
+    FROM waited WINDOW earlier AS (ROWS UNBOUNDED PRECEDING)
+  ) AS r WHERE alone OR bytes_so_far > $7::bigint LIMIT 1))), chosen AS MATERIALIZED (
   SELECT * FROM (
     SELECT *, bool_or((state = 1 OR lost_leases > 0)) OVER () AS alone,
       state = 1 AND coalesce(retry_count >= final_attempt + 3,
@@ -875,7 +905,7 @@ WITH ready AS MATERIALIZED (
       row_number() OVER (ORDER BY NOT (state = 1 OR lost_leases > 0), sequence, id) AS place,
       sum(bytes) OVER (ORDER BY sequence, id) AS bytes_so_far
     FROM due
-  ) AS d WHERE place = 1 OR (NOT alone AND place <= $3::bigint AND bytes_so_far <= $7::bigint)
+  ) AS d WHERE (place = 1 AND NOT $9::boolean) OR (NOT alone AND place <= $3::bigint AND bytes_so_far <= $7::bigint)
 ), claimed AS (
   UPDATE "public"."inbox_messages" AS i SET state = 1, max_retries = coalesce($8::int, i.max_retries),
     retry_count = CASE WHEN c.exhausted THEN i.retry_count ELSE least(i.retry_count, 2147483646) + 1 END,
@@ -891,24 +921,35 @@ WITH ready AS MATERIALIZED (
 )
 SELECT * FROM claimed ORDER BY sequence, id;
 
--- inbox: claim keys for a probe | prepared | settings restored before it runs
+-- inbox: lease keys for a probe | prepared | settings restored before it runs
 WITH ready AS MATERIALIZED (
-  SELECT ctid AS tid, head_sequence FROM "public"."inbox_keys"
+  SELECT ctid AS tid, head_sequence, consumer, source, partition_key FROM "public"."inbox_keys"
   WHERE consumer::text = $1::text AND head_type::text = $2::text AND NOT blocked AND locked_until_utc <= now()
     AND next_attempt_at_utc IS NULL AND head_sequence >= $6::bigint AND ($5::text IS NULL OR source::text = $5::text) AND NOT EXISTS (SELECT FROM "public"."inbox_lanes" WHERE consumer::text = $1::text AND message_type::text = $2::text AND ((paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now())) OR coalesce(throttled_until_utc > now(), false)))
   ORDER BY head_sequence LIMIT $3::bigint FOR UPDATE SKIP LOCKED
 ), waited AS MATERIALIZED (
-  SELECT ctid AS tid, head_sequence FROM "public"."inbox_keys"
+  SELECT ctid AS tid, head_sequence, consumer, source, partition_key FROM "public"."inbox_keys"
   WHERE consumer::text = $1::text AND head_type::text = $2::text AND NOT blocked AND locked_until_utc <= now()
     AND false AND ($5::text IS NULL OR source::text = $5::text) AND NOT EXISTS (SELECT FROM "public"."inbox_lanes" WHERE consumer::text = $1::text AND message_type::text = $2::text AND ((paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now())) OR coalesce(throttled_until_utc > now(), false)))
   ORDER BY next_attempt_at_utc LIMIT $3::bigint FOR UPDATE SKIP LOCKED
 ), due AS (SELECT * FROM ready UNION ALL SELECT * FROM waited),
-chosen AS MATERIALIZED (SELECT * FROM due ORDER BY head_sequence LIMIT $3::bigint)
-UPDATE "public"."inbox_keys" AS k SET lock_token = gen_random_uuid(), locked_until_utc = clock_timestamp() + $4::float8 * interval '1 millisecond'
-FROM chosen AS c WHERE k.ctid = c.tid
+chosen AS MATERIALIZED (SELECT tid FROM due ORDER BY head_sequence LIMIT $3::bigint), leased AS (
+  UPDATE "public"."inbox_keys" AS k SET lock_token = gen_random_uuid(), locked_until_utc = clock_timestamp() + $4::float8 * interval '1 millisecond'
+  FROM chosen AS c WHERE k.ctid = c.tid
+  RETURNING k.consumer, k.source, k.partition_key, k.lock_token, k.head_sequence = -9223372036854775807 AS unknown
+)
+SELECT * FROM leased;
+
+-- inbox: wait for a key
+BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = 5000; SET LOCAL lock_timeout = 12000; SET LOCAL statement_timeout = 1000; SHOW transaction_read_only;
+
+-- inbox: wait for a key | settings restored before it runs
+UPDATE "public"."inbox_keys" AS k SET lock_token = gen_random_uuid(), locked_until_utc = clock_timestamp() + $5::float8 * interval '1 millisecond'
+WHERE source::text = $3::text AND partition_key::text = $4::text AND consumer::text = $1::text AND head_type::text = $2::text AND NOT blocked
+  AND locked_until_utc <= now() AND (next_attempt_at_utc IS NULL OR next_attempt_at_utc <= now()) AND NOT EXISTS (SELECT FROM "public"."inbox_lanes" WHERE consumer::text = $1::text AND message_type::text = $2::text AND (((paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now())) OR coalesce(throttled_until_utc > now(), false)) OR unavailable_until_utc IS NOT NULL))
 RETURNING k.consumer, k.source, k.partition_key, k.lock_token, k.head_sequence = -9223372036854775807 AS unknown;
 
--- inbox: claim keys for batches | prepared | settings restored before it runs
+-- inbox: claim heads for batches | prepared | settings restored before it runs
 WITH due AS MATERIALIZED (
   SELECT h.*, k.lock_token AS token, k.locked_until_utc AS leased_until
   FROM unnest($1::text[], $2::text[], $3::text[], $4::uuid[]) AS g (consumer, source, partition_key, token)
@@ -933,7 +974,7 @@ WITH due AS MATERIALIZED (
       row_number() OVER (ORDER BY NOT (state = 1 OR lost_leases > 0), sequence, id) AS place,
       sum(bytes) OVER (ORDER BY sequence, id) AS bytes_so_far
     FROM due
-  ) AS d WHERE place = 1 OR (NOT alone AND place <= $6::bigint AND bytes_so_far <= $7::bigint)
+  ) AS d WHERE (place = 1 AND NOT $9::boolean) OR (NOT alone AND place <= $6::bigint AND bytes_so_far <= $7::bigint)
 ), claimed AS (
   UPDATE "public"."inbox_messages" AS i SET state = 1, max_retries = coalesce($8::int, i.max_retries),
     retry_count = CASE WHEN c.exhausted THEN i.retry_count ELSE least(i.retry_count, 2147483646) + 1 END,

@@ -1,0 +1,55 @@
+import { afterAll, beforeEach, expect, it } from 'vitest';
+import { Supply } from '../../../../shared/inbox/worker/supply.ts';
+import { engine } from '../../../support/engine/engine.ts';
+import { claimRequest, inboxRow } from '../../../support/inbox-rows.ts';
+
+const db = await engine.createDatabase();
+beforeEach(() => db.clear());
+afterAll(() => db.drop());
+
+const payload = JSON.stringify('x'.repeat(1_000));
+const bytes = payload.length * (engine.countsCodeUnits ? 2 : 1);
+const kinds = { unkeyed: () => null, keyed: (n: number) => `k${n}` };
+
+it.each(Object.entries(kinds))(
+  'after a claim of %s messages that bytes cut, the next follows at once',
+  async (_, key) => {
+    await db.inbox.ingest(Array.from({ length: 6 }, (_, n) => inboxRow({ payload, partitionKey: key(n) })));
+    const { inbox } = db.instance();
+    const request = claimRequest({ maxBytes: 5.5 * bytes });
+    const supply = new Supply({ busy: true, changed() {} }, { held: false });
+    for (const [messages, wantsMore] of [
+      [5, true],
+      [1, false],
+    ]) {
+      supply.claimBegins();
+      const claim = await inbox.claim(request);
+      supply.claimEnded(claim, request.limit);
+      expect([claim.messages.length, supply.hasWork]).toEqual([messages, wantsMore]);
+    }
+  },
+);
+
+it('keyed and unkeyed messages together stay within the bytes of a claim', async () => {
+  await db.inbox.ingest([null, 'k'].map((partitionKey) => inboxRow({ payload, partitionKey })));
+  const maxBytes = 1.5 * bytes;
+  expect((await db.instance().inbox.claim(claimRequest({ maxBytes }))).messages).toHaveLength(1);
+});
+
+it('probes reach keyed and unkeyed messages, although each runs in a new process', async () => {
+  const request = claimRequest();
+  await db.inbox.ingest([null, 'k'].map((partitionKey) => inboxRow({ partitionKey })));
+  const { messages } = await db.inbox.claim(request);
+  const failed = (message) => ({ message, reason: 'down', retryInSeconds: 0, refund: true });
+  await db.inbox.markFailed(messages.map(failed), request);
+
+  const probed: unknown[] = [];
+  for (let failures = 1; failures <= 2; failures++) {
+    await db.inbox.markUnavailable(request, { failures, reason: 'down', retryInSeconds: 0 });
+    const claim = await db.instance().inbox.claim(request);
+    expect(claim.probe).toEqual({ failures });
+    probed.push(...claim.messages.map(({ partitionKey }) => partitionKey));
+    await db.inbox.markFailed(claim.messages.map(failed), request);
+  }
+  expect(probed).toEqual(expect.arrayContaining([null, 'k']));
+});
