@@ -36,7 +36,7 @@ export const defaults = {
   breakerMaxSeconds: 60,
   /** A chain of messages that cause messages counts as a loop at this length. */
   maxHops: 64,
-  /** Wakes in a row without progress before the chain is left to the sweep. */
+  /** Wakes in a row without progress before the chain slows down. */
   maxWakeHops: 8,
   wakeTimeoutMs: 200,
   wakeWindowMs: 200,

@@ -101,6 +101,9 @@ export function createWaker(send: SendWake, options: WakerOptions = {}): Waker {
     const { later } = latest;
     const lateMs =
       later && later.wakeHops <= wakeHops ? later.arrivesAt - Date.now() - delaySeconds * 1000 : -1;
+    // Chains at their limit go on while the fault lasts, and every sweep or commit starts another. So they must merge.
+    const merges = wakeHops >= defaults.maxWakeHops && later !== undefined && later.arrivesAt > Date.now();
+    if (merges && later.arrivesAt <= Date.now() + delaySeconds * 1000) return;
     // An earlier wake that arrives up to a second later is good enough.
     if (lateMs < 0 || lateMs >= 1000) await start('later', delaySeconds, wakeHops);
   }

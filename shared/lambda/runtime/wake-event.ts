@@ -65,8 +65,8 @@ export function acknowledge({ strangers }: Trigger, who: string): Acknowledged {
 }
 
 /**
- * Wakes the next run if it has work to do. A chain of immediate wakes without progress ends at a limit and leaves the work to
- * the sweep, so a fault costs latency instead of endless invocations.
+ * Wakes the next run if it has work to do. A chain of immediate wakes without progress slows down at a limit, so a fault
+ * cannot become a busy loop. It must not end there: the one wake stands for the timers of all waiting messages.
  */
 export async function wakeNext(
   waker: Waker | undefined,
@@ -83,11 +83,11 @@ export async function wakeNext(
   const wakeHops = report.progress || seconds >= CALM_SECONDS ? 0 : trigger.wakeHops + 1;
   if (wakeHops > defaults.maxWakeHops) {
     telemetry.count('WakeHopLimit', 1, lane);
-    telemetry.logger.warn('Repeated wakes made no progress. The next sweep will continue the work', {
+    telemetry.logger.warn('Repeated wakes made no progress, so the next one is delayed', {
       lane,
       wakeHops,
     });
-    return;
+    return await waker.wakeIn(CALM_SECONDS, defaults.maxWakeHops);
   }
   if (seconds <= 0) await waker.wake(wakeHops);
   else await waker.wakeIn(seconds, wakeHops);

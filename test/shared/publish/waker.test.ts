@@ -110,6 +110,16 @@ describe('a wake is a hint', () => {
     expect(sent.map(({ delay }) => delay)).toEqual([30, 10]);
   });
 
+  test('chains at the hop limit merge into one, which goes on', async () => {
+    const { sent, waker } = recorder();
+    await waker.wakeIn(30);
+    for (let second = 0; second < 12; second++) {
+      await waker.wakeIn(5, 8);
+      skip(1000);
+    }
+    expect(sent.map(({ delay }) => delay)).toEqual([30, 5, 5, 5]);
+  });
+
   test('what is due already is a wake for now', async () => {
     const { sent, waker } = recorder();
     await waker.wakeIn(-3);

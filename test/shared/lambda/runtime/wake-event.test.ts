@@ -114,10 +114,13 @@ describe('the next run', () => {
     expect(await next({ nextDueSeconds: 0.2 }, 8)).toMatchObject({ wakeIn: [[5, 0]], counts: [] });
   });
 
-  it('is left to the sweep, and counted, where a chain of wakes brought no progress', async () => {
-    expect(await next({ workLeft: true }, 8)).toEqual({
+  it.each([
+    ['ran out of time', { workLeft: true }],
+    ['met a locked message, which hides the timers of the others', { nextDueSeconds: 0 }],
+  ])('is woken slowly, and counted, if a chain of runs %s', async (_, report) => {
+    expect(await next(report, 8)).toEqual({
       wake: [],
-      wakeIn: [],
+      wakeIn: [[5, 8]],
       counts: [['WakeHopLimit', 1, undefined]],
     });
   });
