@@ -17,7 +17,11 @@ export interface HandlerProps extends UserCode, FunctionSize, WakeOptions {
   readonly messageTypes?: readonly string[];
   /** The consumer whose inbox it works on. @default '' */
   readonly consumer?: string;
-  /** If the function is killed, its messages wait this long plus 10 s. @default Duration.seconds(30) */
+  /**
+   * If the function is killed, its messages stay leased this long plus 10 s. They then wait for the next sweep or wake. The
+   * wake that started the killed run comes back after six times this long.
+   * @default Duration.seconds(30)
+   */
   readonly timeout?: Duration;
   /** Messages handled at once, each on its own connection. @default 4, or 2 on a database of under 150 connections */
   readonly parallelism?: number;
