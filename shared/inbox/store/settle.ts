@@ -83,6 +83,7 @@ export function failureRow(failure: FailedHandling, policy: FailurePolicy): Fail
   const { message, retryInSeconds = 0, stack, unavailable, throttles, refund } = failure;
   const { attempt, ending } = message;
   const reason = storable(ending ? `onFailed: ${failure.reason}` : failure.reason);
+  const step = nextStep(failure, policy);
   const failed: FailureRow = {
     ...endedRow(message, policy),
     last_error: ending?.reason ?? reason,
@@ -91,12 +92,13 @@ export function failureRow(failure: FailedHandling, policy: FailurePolicy): Fail
       attempt,
       reason,
       stack: stack ? storable(stack) : null,
-      ...(unavailable && { unavailable }),
+      // The handler's `Unavailable` is no evidence against `onFailed`, whose first one may be an outage.
+      ...(unavailable && step !== 'onFailed' && { unavailable }),
       ...(throttles && { throttles }),
     },
   };
   const pending = { ...failed, state: State.Pending, blocks_key: false };
-  switch (nextStep(failure, policy)) {
+  switch (step) {
     case 'failed':
       return failed;
     case 'retry': {

@@ -15,11 +15,14 @@ interface WatchOptions extends InboxLane {
  *
  * A message is to blame if it gets `Unavailable` twice in a row, and another message both started and succeeded in
  * between. One outage can't cause that. The attempt then counts like any other failure, and the type stays available.
+ * The success must come before the second claim: a later one may follow the end of an outage that this attempt still met.
  */
 export class OutageWatch {
   readonly #options: WatchOptions;
   /** When each message last got `Unavailable`, by row id. This and the other times are by `performance.now()`. */
   readonly #failedAt = new Map<string, number>();
+  /** Claimed messages that others have passed since their last `Unavailable`. */
+  readonly #suspects = new WeakSet<ClaimedInboxMessage>();
   /** When the latest successful attempt began. */
   #successBegan = Number.NEGATIVE_INFINITY;
   /** When the last claim was made, if it was a probe. */
@@ -43,11 +46,13 @@ export class OutageWatch {
 
   /**
    * Call it with every claim. A row does not record when it got `Unavailable`. For the first claim after a probe, the
-   * probe's time will do, because nothing else ran during the outage.
+   * probe's time will do, unless the message was still running then.
    */
   noteClaim({ messages, probe }: ClaimResult): void {
-    for (const { rowId, wasUnavailable } of messages)
-      if (wasUnavailable && this.#probedAt !== undefined) this.#failedAt.set(rowId, this.#probedAt);
+    for (const message of messages.filter(({ wasUnavailable }) => wasUnavailable)) {
+      const known = [this.#failedAt.get(message.rowId), this.#probedAt].filter((at) => at !== undefined);
+      if (known.length > 0 && this.#successBegan >= Math.max(...known)) this.#suspects.add(message);
+    }
     this.#probedAt = probe && performance.now();
   }
 
@@ -56,11 +61,9 @@ export class OutageWatch {
   }
 
   /** Records an `Unavailable`, and returns true if the message is to blame. */
-  blames({ rowId, wasUnavailable }: ClaimedInboxMessage, isProbe: boolean): boolean {
-    const othersPass =
-      !isProbe && this.#successBegan >= (this.#failedAt.get(rowId) ?? Number.POSITIVE_INFINITY);
-    this.#failedAt.set(rowId, performance.now());
-    return wasUnavailable === true && othersPass;
+  blames(message: ClaimedInboxMessage, isProbe: boolean): boolean {
+    this.#failedAt.set(message.rowId, performance.now());
+    return !isProbe && this.#suspects.has(message);
   }
 
   begin(): void {

@@ -1,4 +1,4 @@
-import { afterAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, assert, beforeEach, describe, expect, test } from 'vitest';
 import { Rejected, Unavailable } from '../../../../shared/core/errors.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { handlingOn, type TestHandler } from '../../../support/engine/handling.ts';
@@ -53,6 +53,17 @@ describe('a service that a handler calls is down', () => {
     await probeIn(0);
     expect(await handle(write)).toMatchObject({ handled: 40, failed: 0 });
     expect(await db.count('inbox', { state: 2, retry_count: 0 })).toBe(40);
+  });
+
+  test("a message's own Unavailable does not make an outage cost its onFailed a try", async () => {
+    await db.inbox.ingest(many('bad', 1));
+    const [message] = (await db.inbox.claim(claimRequest())).messages;
+    assert(message);
+    const blamed = { message, reason: 'stripe is unavailable', retryInSeconds: 0, unavailable: true };
+    await db.inbox.markFailed([blamed], { onFailedKey: 'block', hasOnFailed: true });
+    const [ending] = (await db.inbox.claim(claimRequest())).messages;
+    expect(ending?.ending).toBeDefined();
+    expect(ending?.wasUnavailable).toBeUndefined();
   });
 
   test('messages that always get Unavailable hold up no others, and use up their own retries', async () => {

@@ -17,11 +17,12 @@ function blamedAfter(events: readonly string[]): boolean {
     vi.advanceTimersByTime(1);
     if (event === 'probe') watch.noteClaim({ ...claim, messages: [], probe: { failures: 1 } });
     if (event === 'claim of others') watch.noteClaim({ ...claim, messages: [] });
+    if (event === 'its claim') watch.noteClaim(claim);
     if (event === 'another starts') began = performance.now();
     if (event === 'it succeeds') watch.noteSuccess(began);
     if (event === 'unavailable') watch.blames(message, false);
   }
-  watch.noteClaim(claim);
+  if (!events.includes('its claim')) watch.noteClaim(claim);
   return watch.blames(message, false);
 }
 
@@ -38,5 +39,7 @@ describe('a message that gets Unavailable again', () => {
     ['the success had started before its first failure', ['another starts', 'unavailable', 'it succeeds']],
     ['the probe passed several claims ago', ['probe', ...success, 'claim of others']],
     ['the only success came before the probe', [...success, 'probe']],
+    ['its first failure came while the probe ran', ['probe', 'another starts', 'unavailable', 'it succeeds']],
+    ['the only success came beside its second attempt', ['unavailable', 'its claim', ...success]],
   ])('is not to blame if %s', (_, events) => expect(blamedAfter(events)).toBe(false));
 });
