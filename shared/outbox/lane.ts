@@ -10,6 +10,7 @@
  *    ▼   │ a fresh read, with nothing left out
  *   FLUSHING   A message was not published, so the batch read ahead may hold later messages of its key.
  *      │       Nothing is on the wire. The session waits for the settle and drops what it read ahead.
+ *      │       Then the batch's suspects get another turn, under the extended lease.
  *      ▼
  *   RELEASED   Reached when the buckets are empty, the slice or the time is up, a bucket is lost, the destination
  *              is unavailable or the database fails. Reads and settles under way finish first.
@@ -111,7 +112,7 @@ export class LaneSession {
     return { sample: 'oldest', from: bisect(await end('oldest'), await end('newest'), failures / 4) };
   }
 
-  /** The end of PROBING. Resends the messages of the failed probes. The destination is up, so a failure is now their own. */
+  /** Resends the messages of failed probes, or a batch's suspects. The destination is up, so a failure is now their own. */
   async retry(tried: readonly string[]): Promise<Outage | undefined> {
     this.#lane.recovery.suspectPoison();
     const { messages } = await this.#read({ only: tried, limit: tried.length });
@@ -141,8 +142,9 @@ export class LaneSession {
       if (clean && last) break;
       if (clean) continue;
       await this.#flush();
-      if (outcome.unavailable || decided(outcome) === 0 || slice.remainingMs() <= 0)
-        return outcome.unavailable;
+      const { unavailable, suspects } = outcome;
+      const outage = unavailable ?? (suspects.length > 0 ? await this.retry(suspects) : undefined);
+      if (outage || decided(outcome) === 0 || slice.remainingMs() <= 0) return outage;
     } while (this.#lane.recovery.state !== 'clogged');
     await this.#flush();
     return undefined;
@@ -213,9 +215,8 @@ export class LaneSession {
     const began = performance.now();
     const outcome = await this.#sending().batch(messages);
     const ms = performance.now() - began;
-    recovery.noteBatch(
-      outcome.checked && ms >= pace.silenceMs && outcome.failed.length >= options.parallelism,
-    );
+    const unanswered = outcome.failed.length + outcome.suspects.length;
+    recovery.noteBatch(outcome.checked && ms >= pace.silenceMs && unanswered >= options.parallelism);
     if (!outcome.checked) pace.noteCleanBatch(decided(outcome), ms);
     return outcome;
   }

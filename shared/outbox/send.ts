@@ -10,13 +10,17 @@
  *      │
  *      ▼ the destination is up
  *   ISOLATING   Each unanswered message is sent again, alone. Those that only shared a call with poison now pass.
+ *      │        The last one waits for the others, so that it can serve as their control message.
  *      │
  *      ▼ some are unanswered again
  *   CHECKING    As before. If the destination is still up, or no other message is left, these messages have failed.
  *
  * So an unanswered message uses up an attempt only if it fails both before and after another one passes. An outage
- * can't cause that, wherever it starts and ends. In every state, no call starts once the time is up or the broker
- * reports a fault of the whole destination. A message without an outcome stays due.
+ * can't cause that, wherever it starts and ends. A shared call counts against a message only once all the others in it
+ * have passed, because any of them may be poison. Until then the message is a *suspect*, and needs another turn.
+ *
+ * In every state, no call starts once the time is up or the broker reports a fault of the whole destination. A message
+ * without an outcome stays due.
  */
 import type { Failure } from '../core/failure.ts';
 import { inParallel } from '../core/parallel.ts';
@@ -34,6 +38,8 @@ export interface BatchOutcome {
   readonly published: ClaimedOutboxMessage[];
   readonly failed: Unpublished[];
   readonly rejected: Unpublished[];
+  /** The ids of messages that went unanswered alone for the first time, before another one passed. */
+  readonly suspects: string[];
   /** Set if the destination is at fault, and not a message. */
   unavailable: Outage | undefined;
   /** Whether the batch went beyond SENDING. */
@@ -63,6 +69,8 @@ interface Parcel extends Packable<unknown> {
 interface Unanswered {
   readonly reason: string;
   readonly alone: boolean;
+  /** The other messages that may have made its call fail. */
+  readonly beside: readonly Parcel[];
 }
 
 /** Where a check takes its control messages from, in turn. One is not enough, because it may be poison too. */
@@ -75,6 +83,7 @@ export class Sending {
     published: [],
     failed: [],
     rejected: [],
+    suspects: [],
     unavailable: undefined,
     checked: false,
   };
@@ -97,7 +106,8 @@ export class Sending {
       await this.#check();
       if (this.#isUp()) {
         this.#options.recovery.suspectPoison();
-        await this.#isolate([...this.#unanswered.keys()]);
+        const parcels = [...this.#unanswered.keys()];
+        await this.#isolate(parcels.slice(0, -1), parcels.slice(-1));
       }
     }
     return this.#finish();
@@ -109,7 +119,7 @@ export class Sending {
     return this.#finish();
   }
 
-  /** Starts at ISOLATING, with messages that were unanswered before a probe passed. Each must be the first of its key. */
+  /** Starts at ISOLATING, with messages that were unanswered alone before another passed. Each must be the first of its key. */
   async again(messages: readonly ClaimedOutboxMessage[]): Promise<BatchOutcome> {
     await this.#isolate(messages.flatMap((message) => this.#prepare(message)));
     return this.#finish();
@@ -158,18 +168,27 @@ export class Sending {
   }
 
   /** ISOLATING, and the check that follows it. */
-  async #isolate(parcels: readonly Parcel[]): Promise<void> {
+  async #isolate(parcels: readonly Parcel[], last: readonly Parcel[] = []): Promise<void> {
     const began = performance.now();
+    const before = new Map(this.#unanswered);
     this.#unanswered.clear();
     await inParallel(parcels, this.#options.parallelism, async (parcel) => {
       if (!this.#isOverdue(began)) await this.#call([parcel]);
     });
+    await this.#call(last);
     const twice = [...this.#unanswered];
     if (!(await this.#check())) return;
-    for (const [{ message }, { reason }] of twice) {
+    const passed = new Set(this.#outcome.published.map(({ id }) => id));
+    for (const [parcel, { reason }] of twice) {
+      const { message } = parcel;
+      if (before.get(parcel)?.beside.some((other) => !passed.has(other.message.id))) {
+        if (this.#isUp()) this.#outcome.suspects.push(message.id);
+        continue;
+      }
       this.#outcome.failed.push({ message, reason: `${reason} (other messages passed)` });
+      this.#unanswered.delete(parcel);
     }
-    this.#silence = undefined;
+    if (this.#unanswered.size === 0) this.#silence = undefined;
   }
 
   #finish(): BatchOutcome {
@@ -211,7 +230,8 @@ export class Sending {
       if (outcome.kind !== 'unavailable' || outcome.laneWide) continue;
       if (outcomes.some(isAnswer)) this.#options.recovery.suspectPoison();
       const { reason } = outcome;
-      this.#unanswered.set(parcel, { reason, alone });
+      const beside = outcomes.some(isAnswer) ? [] : parcels.filter((other) => other !== parcel);
+      this.#unanswered.set(parcel, { reason, alone, beside });
       this.#silence = { since: this.#silence?.since ?? began, until: performance.now(), reason };
     }
   }
