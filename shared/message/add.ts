@@ -42,8 +42,11 @@ export interface AddSteps<Given, BoxRow extends Row> {
   bytesOf(row: BoxRow): number;
   /** Checks the rules that involve several rows. */
   checkTogether?(rows: readonly BoxRow[]): void;
-  /** Writes rows in one round trip, and returns a result for each. */
-  insert(rows: readonly BoxRow[]): Promise<readonly AddResult[]>;
+  /**
+   * Writes rows in one round trip, and returns a result for each. The first call gets the `later` rows too, so that it can
+   * lock all keys in one order.
+   */
+  insert(rows: readonly BoxRow[], later: readonly BoxRow[]): Promise<readonly AddResult[]>;
 }
 
 const CHUNK_ROWS = 1_000;
@@ -69,7 +72,8 @@ export async function addAll<Given, BoxRow extends Row>(
   if (steps.messages) for (const row of rows) await checkStoredForm(steps.messages, row);
   steps.checkTogether?.(rows);
   const results: AddResult[] = [];
-  for (const chunk of chunks(rows)) results.push(...(await steps.insert(chunk)));
+  for (const chunk of chunks(rows))
+    results.push(...(await steps.insert(chunk, results.length === 0 ? rows.slice(chunk.length) : [])));
   return results;
 }
 

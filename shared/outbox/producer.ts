@@ -39,6 +39,15 @@ export interface ProducerStore<Tx> {
 export interface InsertOptions extends Pick<ProducerOptions, 'serializeKeys'> {
   /** All ids were just generated, so none can be a duplicate. */
   readonly generatedIds?: boolean;
+  /** Rows that the transaction will add next. Under `serializeKeys`, their keys are locked along with those of these rows. */
+  readonly later?: readonly Pick<OutboxRow, 'destination' | 'partitionKey'>[];
+}
+
+/** The keys that an insert must lock. */
+export function keysToLock(rows: readonly OutboxRow[], { serializeKeys, later = [] }: InsertOptions) {
+  return (serializeKeys ? [...rows, ...later] : []).flatMap(({ destination, partitionKey }) =>
+    partitionKey === null ? [] : { destination, partitionKey },
+  );
 }
 
 /** Options of a producer on either engine. */
@@ -105,8 +114,8 @@ export function createOutbox<Tx, Messages extends Catalogue = Catalogue>(
         if (serializeKeys)
           refuseOver(sizes.lockedKeys, countKeys(rows), 'partitionKey', 'keys in one add with serializeKeys');
       },
-      async insert(rows) {
-        const fresh = new Set(await store.insert(tx, rows, { serializeKeys, generatedIds }));
+      async insert(rows, later) {
+        const fresh = new Set(await store.insert(tx, rows, { serializeKeys, generatedIds, later }));
         // If an id is given twice, the first one was added.
         const results = rows.map(({ id }) => ({ id, added: fresh.delete(id) }));
         added.push(...rows.filter((_, index) => results[index]?.added));

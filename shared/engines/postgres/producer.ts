@@ -7,6 +7,7 @@ import {
   createOutbox,
   type FullOutbox,
   type InsertOptions,
+  keysToLock,
   type ProducerOptions,
   type ProducerStore,
 } from '../../outbox/producer.ts';
@@ -69,11 +70,11 @@ export async function insertRows(
   rows: readonly OutboxRow[],
   options: InsertOptions & { readonly guard?: boolean } = {},
 ): Promise<ReadonlySet<string>> {
-  const lockKeys = options.serializeKeys === true && rows.some((row) => row.partitionKey !== null);
+  const keys = keysToLock(rows, options);
   const { text: insert, values } = composed((bind) =>
-    rows[0] && rows.length === 1 && !lockKeys
+    rows[0] && rows.length === 1 && keys.length === 0
       ? insertOne(names, bind, rows[0])
-      : insertMany(names, bind, rows, lockKeys),
+      : insertMany(names, bind, rows, keys),
   );
   if (options.generatedIds && !options.guard) {
     await tx.query(insert, values);
@@ -121,7 +122,8 @@ function insertOne(names: Names, bind: Bind, row: OutboxRow): string {
  * Generated ids already ascend, so the column's default can number them. That keeps `nextval`, which pins an RDS Proxy,
  * out of the usual statement. Like the default, `numbered` takes a transaction id first: the relay's read relies on it.
  */
-function insertMany(names: Names, bind: Bind, rows: readonly OutboxRow[], lockKeys: boolean): string {
+function insertMany(names: Names, bind: Bind, rows: readonly OutboxRow[], keys: readonly object[]): string {
+  const lockKeys = keys.length > 0;
   const ascending = rows.every(({ id }, index) => id >= (rows[index - 1]?.id ?? id));
   const source = lockKeys ? 'given WHERE (SELECT pg_catalog.count(*) FROM locked) IS NOT NULL' : 'given';
   const numbered = () => `, numbered AS MATERIALIZED (
@@ -139,7 +141,7 @@ WITH given AS (
     id pg_catalog.uuid, destination pg_catalog.text, "messageType" pg_catalog.text, payload pg_catalog.text,
     headers pg_catalog.jsonb, "correlationId" pg_catalog.text, "partitionKey" pg_catalog.text,
     "delaySeconds" pg_catalog.float8, "sendAt" pg_catalog.timestamptz, "maxRetries" integer)
-)${lockKeys ? KEY_LOCKS : ''}${ascending ? '' : numbered()}
+)${lockKeys ? keyLocks(bind(JSON.stringify(keys))) : ''}${ascending ? '' : numbered()}
 INSERT INTO ${names.outbox} (id, destination, message_type, payload, headers, correlation_id, partition_key,
   max_retries, created_at_utc, next_attempt_at_utc${sequence})
 SELECT id, destination, "messageType", payload, headers, "correlationId", "partitionKey",
@@ -147,9 +149,10 @@ SELECT id, destination, "messageType", payload, headers, "correlationId", "parti
 FROM ${ascending ? source : 'numbered ORDER BY id, sequence'}`;
 }
 
-const KEY_LOCKS = `, keys AS MATERIALIZED (
+const keyLocks = (keys: string): string => `, keys AS MATERIALIZED (
   SELECT DISTINCT pg_catalog.hashtextextended("partitionKey", pg_catalog.hashtextextended(destination, 0)) AS key
-  FROM given WHERE "partitionKey" IS NOT NULL ORDER BY 1
+  FROM pg_catalog.json_to_recordset(${keys}::pg_catalog.text::pg_catalog.json) AS (destination pg_catalog.text, "partitionKey" pg_catalog.text)
+  ORDER BY 1
 ), locked AS MATERIALIZED (
   SELECT pg_catalog.pg_advisory_xact_lock(key) FROM keys
 )`;

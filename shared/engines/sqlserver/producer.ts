@@ -7,6 +7,8 @@ import type { CancelResult, OutboxRow } from '../../message/message.ts';
 import {
   createOutbox,
   type FullOutbox,
+  type InsertOptions,
+  keysToLock,
   noTransaction,
   type ProducerOptions,
   type ProducerStore,
@@ -68,9 +70,9 @@ SELECT @known AS [known];`;
 }
 
 /** All writers lock in one order, keys before ids, so two adds cannot deadlock. A key is locked as a UUID that no row has. */
-function locksFor(rows: readonly OutboxRow[], serializeKeys = false): string {
-  const keys = rows.flatMap(({ destination, partitionKey }) =>
-    serializeKeys && partitionKey !== null ? messageId('relaybox key', destination, partitionKey) : [],
+function locksFor(rows: readonly OutboxRow[], options: InsertOptions): string {
+  const keys = keysToLock(rows, options).map((key) =>
+    messageId('relaybox key', key.destination, key.partitionKey),
   );
   return [...new Set(keys.sort()), ...rows.map(({ id }) => id.toLowerCase()).sort()].join('');
 }
@@ -149,13 +151,13 @@ export async function insertRows(
   tx: SqlExecutor,
   text: string,
   rows: readonly OutboxRow[],
-  { serializeKeys }: Pick<ProducerOptions, 'serializeKeys'> = {},
+  options: InsertOptions = {},
 ): Promise<ReadonlySet<string>> {
   const seen = new Set<string>();
   const first = rows.filter(({ id }) => !seen.has(id.toLowerCase()) && seen.add(id.toLowerCase()));
   for (const row of first) refuseLong(row);
   try {
-    const answer = await tx.query(text, [JSON.stringify(first.map(record)), locksFor(first, serializeKeys)]);
+    const answer = await tx.query(text, [JSON.stringify(first.map(record)), locksFor(first, options)]);
     const known = answer.rows[0]?.['known'];
     const isNew = (id: string) => typeof known === 'string' && !known.includes(id.toLowerCase());
     return new Set(first.map(({ id }) => id).filter(isNew));

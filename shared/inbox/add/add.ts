@@ -11,6 +11,7 @@ import { applyCatalogue, catalogue } from '../../message/schema.ts';
 import { inboxWakers, wakeQueuesFromEnvironment } from '../../publish/inbox-wakers.ts';
 import { invocationTraceparent } from '../../publish/traceparent.ts';
 import { tryToWake, wakeTypes } from '../../publish/waker.ts';
+import { hasKey } from '../store/keys.ts';
 import type { AddRowsOptions, NewInboxRow } from '../store/store.ts';
 import { AddReport } from './report.ts';
 import { toInboxRow } from './row.ts';
@@ -46,6 +47,8 @@ export type InsertInbox = (
 export interface AddOptions extends Pick<InboxOptions, 'messages' | 'traceparent'> {
   /** For messages that name none. */
   readonly consumer?: string | undefined;
+  /** The keys of the messages that the transaction handles. Their mark locks them, so an add that locks any key takes these too. */
+  readonly ownKeys?: AddRowsOptions['alsoLock'] | undefined;
   /** Called with each row that was new. */
   added?(row: NewInboxRow): void;
   /** Called with each duplicate. */
@@ -66,9 +69,11 @@ export function addToInbox(
       complete: withCatalogue,
       toRow: (message) => toInboxRow(message, context, options.consumer),
       bytesOf: contentBytes,
-      async insert(rows) {
+      async insert(rows, later) {
         const differing = new Set<NewInboxRow>();
-        const fresh = await insert(rows, { differs: (row) => differing.add(row) });
+        const keys = later.filter(hasKey);
+        const alsoLock = keys.length > 0 || rows.some(hasKey) ? [...keys, ...(options.ownKeys ?? [])] : [];
+        const fresh = await insert(rows, { alsoLock, differs: (row) => differing.add(row) });
         return rows.map((row, index) => {
           const added = fresh[index] === true;
           if (added) options.added?.(row);

@@ -8,6 +8,10 @@ export interface KeyLease {
   readonly lockToken?: string | null;
 }
 
+export function hasKey({ partitionKey }: Pick<KeyLease, 'partitionKey'>): boolean {
+  return partitionKey !== null;
+}
+
 /** The same text for the same key. Undefined if there is none. */
 export function keyOf({ consumer, source, partitionKey }: KeyLease): string | undefined {
   return partitionKey === null ? undefined : JSON.stringify([consumer, source, partitionKey]);

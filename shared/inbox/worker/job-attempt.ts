@@ -15,6 +15,7 @@ import {
 import { type Call, callHandler } from '../attempt/call.ts';
 import { withFields } from '../attempt/log-fields.ts';
 import { readLeniently, readMessage } from '../attempt/read.ts';
+import { hasKey } from '../store/keys.ts';
 import type { ClaimedInboxMessage, Marked } from '../store/store.ts';
 import type { Job } from './jobs.ts';
 import type { HandleSettings } from './options.ts';
@@ -45,7 +46,10 @@ export function attemptJob<Payload, Tx>(
       const callback = await read(seen, settings);
       const transaction = await begin();
       const logger = withFields(settings.telemetry.logger, aboutAll(seen));
-      await callHandler(commonContext(seen), () => callback({ transaction, signal, logger, afterCommit }));
+      const ownKeys = job.filter(hasKey);
+      await callHandler(commonContext(seen), () =>
+        callback({ transaction, signal, logger, afterCommit, ownKeys }),
+      );
       return await mark(job, settings, transaction);
     }),
   );
