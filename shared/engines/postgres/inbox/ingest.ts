@@ -1,3 +1,4 @@
+import { defaults } from '../../../core/defaults.ts';
 import type { SqlExecutor } from '../../../core/executor.ts';
 import { retryRolledBack } from '../../../core/retry.ts';
 import { characters } from '../../../core/text.ts';
@@ -7,7 +8,7 @@ import type { IngestResult, NewInboxRow } from '../../../inbox/store/store.ts';
 import { inTransaction } from '../../../transaction/in-transaction.ts';
 import { sqlState } from '../driver/connection-errors.ts';
 import type { InboxDatabase } from '../driver/database.ts';
-import { execute } from '../driver/execute.ts';
+import { execute, OwnExecutor } from '../driver/execute.ts';
 import { type Placeholders, type Statement, statement } from '../driver/statement.ts';
 import type { Names } from '../names.ts';
 import { FAILED, PENDING } from '../sql.ts';
@@ -82,11 +83,22 @@ async function insert(
       results.set(id, { added: added === true, differs: differs === true });
     }
   }
-  await run(insertNew(names, { rows: JSON.stringify(rows), sequence: names.inboxSequence }));
+  await run(insertNew(names, { rows: asJson(rows, executor), sequence: names.inboxSequence }));
   // These lost to a copy that the statement could not see: one from a concurrent ingest, or from this batch.
   const lost = rows.filter(({ id }) => !results.has(id));
-  if (lost.length > 0) await run(compare(names, { rows: JSON.stringify(lost) }));
+  if (lost.length > 0) await run(compare(names, { rows: asJson(lost, executor) }));
   return rows.map(({ id }) => results.get(id) as IngestResult);
+}
+
+/**
+ * One record can map to 64 MiB. As a string with one wide character, that would take twice as much of the heap, so a
+ * large list goes as UTF-8. The application's own `Database` may not take a Buffer for JSON.
+ */
+function asJson(rows: readonly StorableRow[], executor: SqlExecutor): string | Buffer {
+  const length = rows.reduce((sum, { payload }) => sum + payload.length, 0);
+  if (length <= defaults.claimBytes || !(executor instanceof OwnExecutor)) return JSON.stringify(rows);
+  const parts = rows.map((row, n) => Buffer.from((n === 0 ? '[' : ',') + JSON.stringify(row)));
+  return Buffer.concat([...parts, Buffer.from(']')]);
 }
 
 const compare = statement({
