@@ -1,3 +1,4 @@
+import { withoutQueryValues } from './query-values.ts';
 import { withoutSecrets } from './secrets.ts';
 import { storable } from './text.ts';
 
@@ -29,8 +30,10 @@ function inherits(value: unknown, className: string): boolean {
 function describe(error: unknown, depth: number, keepValues: boolean): string {
   let text = `a value that cannot be described (${typeof error})`;
   try {
-    if (!isError(error)) return typeof error === 'string' ? error : (JSON.stringify(error) ?? typeof error);
-    text = keepValues ? headline(error) : withoutQueryValues(headline(error));
+    const masked = (message: string) => (keepValues ? message : withoutQueryValues(message, error));
+    if (!isError(error))
+      return masked(typeof error === 'string' ? error : (JSON.stringify(error) ?? typeof error));
+    text = headline(error, masked(String(error.message)));
     if (depth === MAX_DEPTH) return text;
     const errors = inherits(error, 'AggregateError') ? (error as AggregateError).errors : [];
     if (errors.length > 0) text += ` [${inner(errors, depth + 1, keepValues)}]`;
@@ -47,25 +50,19 @@ function inner(errors: readonly unknown[], depth: number, keepValues: boolean): 
   return shown.join('; ');
 }
 
-function headline(error: Error & { readonly code?: unknown; readonly number?: unknown }): string {
+function headline(
+  error: Error & { readonly code?: unknown; readonly number?: unknown },
+  said: string,
+): string {
   const { name, code, number } = error;
   // V8 quotes the text it failed to parse, which may be a payload.
-  const message = String(error.message)
+  const message = said
     .slice(0, SEARCHED)
     .replace(/^(?:Unexpected token .*|".*") is not valid JSON$/s, 'The text is not valid JSON');
   if (typeof code === 'string' && code.startsWith('RELAYBOX_')) return message;
   // SQL Server's errors all have the same code, and differ in their number.
   const codes = [code, number].filter((each) => typeof each === 'string' || typeof each === 'number');
   return `${name}: ${message}${codes.length > 0 ? ` (${codes.join(' ')})` : ''}`;
-}
-
-/** ORMs and servers quote a failed statement's values, which usually come from a payload. */
-function withoutQueryValues(text: string): string {
-  return text
-    .replace(/(\nparams: ).*/s, '$1***') // Drizzle
-    .replace(/(` invocation.{0,2000}?)\{\n.*?(?=\n\n\w|$)/s, '$1{ *** }') // Prisma
-    .replace(/(invalid input (?:syntax|value) for [\w ."]{1,100}: )".*"/s, '$1***') // PostgreSQL
-    .replace(/(duplicate key value is |Truncated value: |converting the \w+ value )[('].*[)']/s, '$1***'); // SQL Server
 }
 
 /**
