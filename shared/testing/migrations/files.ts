@@ -3,13 +3,8 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { ConfigurationError } from '../../core/errors.ts';
 import { warnOnce } from '../../core/warn.ts';
+import { withoutDownFiles } from './down-files.ts';
 
-/** Files that undo or check a migration: golang-migrate, Diesel, Postgrator, yoyo, Flyway and Sqitch. */
-const NOT_UP = [
-  /(?:\bdown|\.undo(?:\.[^/]*)?|\.rollback)\.sql$/i,
-  /(?:^|\/)U\d[\d._]*__[^/]*$/,
-  /(?:^|\/)(?:down|revert|verify)\//,
-];
 const HIDDEN = /(?:^|\/)\./;
 const OTHER_FORMAT = /\.(?:[cm]?[jt]s|py|rb|cs|go|java|php|xml|ya?ml)$/i;
 /** Flyway runs its repeatable migrations after all others. */
@@ -31,23 +26,16 @@ export function sqlFiles(path: string): string[] {
     .map((name) => name.replaceAll('\\', '/'))
     .filter((name) => !HIDDEN.test(name));
   const { compare } = new Intl.Collator('en', { numeric: true });
-  const files = all
-    .filter((name) => /\.sql$/i.test(name) && !isDown(name, all) && statSync(join(path, name)).isFile())
-    .sort(
-      (a, b) => Number(REPEATABLE.test(a)) - Number(REPEATABLE.test(b)) || compare(sortable(a), sortable(b)),
-    );
+  const sql = all.filter((name) => /\.sql$/i.test(name) && statSync(join(path, name)).isFile());
+  const files = withoutDownFiles(path, sql).sort(
+    (a, b) => Number(REPEATABLE.test(a)) - Number(REPEATABLE.test(b)) || compare(sortable(a), sortable(b)),
+  );
   if (files.length > 0) return files.map((name) => join(path, name));
   const none = `There is no .sql migration in ${resolve(path)}`;
   const other = all.find((name) => OTHER_FORMAT.test(name));
   if (other) throw new ConfigurationError(`${none}. Files such as ${other} need your own migration tool`);
   warnOnce(none);
   return [];
-}
-
-/** `2_scale_down.sql` undoes something only if there is a `2_scale_up.sql`. */
-function isDown(name: string, all: readonly string[]): boolean {
-  const up = name.replace(/_down(\.sql)$/i, '_up$1');
-  return NOT_UP.some((pattern) => pattern.test(name)) || (up !== name && all.includes(up));
 }
 
 /** To Flyway, `V1_2` and `V1.2` are one version. */
