@@ -30,6 +30,7 @@ import {
   type TypeHandler,
   type TypePolicy,
 } from './inbox-handler-options.ts';
+import { warnOfOtherTypes } from './wake-routes.ts';
 
 /** A handler function. It acknowledges wakes, and answers a sweep with a report. */
 export type InboxHandlerFunction = (
@@ -120,6 +121,8 @@ async function run<Tx>(started: Started<Tx>, running: Invocation, trigger: Trigg
   const { telemetry } = running;
   const names = started.types.map(({ messageType }) => messageType);
   const wakers = inboxWakers(started.settings, telemetry.logger);
+  // A host polls, so it needs no wake queue.
+  if (!running.onHost) warnOfOtherTypes(started.settings, names);
   if (trigger.sweep) countZeros(telemetry, WATCHED, names);
   const report = await handleDue(...bindTypes(started, running, (types) => wakeTypes(wakers, types)));
   const { workLeft, unavailable, limited = false } = report;
