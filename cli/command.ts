@@ -1,8 +1,22 @@
 import { Command, Option } from 'commander';
 import { variableText } from '../shared/core/outside-text.ts';
+import { unpadded } from '../shared/core/pasted.ts';
 import { type TargetOptions, time, whole } from './options.ts';
-import { print, type Report } from './output.ts';
+import { print, type Report, remark } from './output.ts';
 import { type Target, withTargetOf } from './target.ts';
+
+/** Stored rows and tables go by these options' exact text. */
+const EXACT = [
+  'schema',
+  'outboxTable',
+  'inboxTable',
+  'destination',
+  'type',
+  'consumer',
+  'source',
+  'key',
+  'to',
+];
 
 /** Commander's command, with the options and steps that several of ours share. */
 export class Cli extends Command {
@@ -38,7 +52,29 @@ export class Cli extends Command {
     if (deployed === 'maintain')
       this.option('--read-only', 'refuse all changes (env: RELAYBOX_READ_ONLY=true)');
     this.option('--ca <file>', 'with --url: the root certificate (PEM) for a server that is not on RDS');
+    this.hook('preAction', () => this.#explainOptions());
     return this.option('--json', 'print the result as one line of JSON');
+  }
+
+  /** Says so if an option will not do what it seems to. */
+  #explainOptions(): void {
+    const printsSql = this.name() === 'grants' || this.opts()['sql'];
+    const throughFunction = !printsSql && this.opts()['function'] !== undefined && !this.#typed('url');
+    for (const option of this.options) {
+      const name = option.attributeName();
+      const value = this.getOptionValue(name);
+      if (!this.#typed(name) || typeof value !== 'string') continue;
+      if (throughFunction && option.description.startsWith('with --url'))
+        remark(`${option.long} has no effect with --function, which uses the function's own settings.`);
+      else if (EXACT.includes(name) && unpadded(value) !== value)
+        remark(
+          `${option.long} begins or ends with a space, a line end or a quote, which counts as part of it.`,
+        );
+    }
+  }
+
+  #typed(name: string): boolean {
+    return this.getOptionValueSource(name) === 'cli';
   }
 
   withEngine(): this {

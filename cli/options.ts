@@ -6,7 +6,9 @@ import { errorText } from '../shared/core/error-text.ts';
 import { UsageError } from '../shared/core/errors.ts';
 import * as input from '../shared/core/input.ts';
 import { readTextFile } from '../shared/core/outside-text.ts';
+import { unpadded } from '../shared/core/pasted.ts';
 import type { TableOptions } from '../shared/core/tables.ts';
+import { readCertificateFile } from '../shared/engines/common/certificate-file.ts';
 import { remark } from './output.ts';
 
 /** Where a command connects, and how it prints its result. */
@@ -29,19 +31,19 @@ export interface ChangeOptions extends TargetOptions {
 const MAX_FILE_BYTES = 4 * 2 ** 20;
 
 /** Reads the file that an option names. */
-export function fileOption(flag: string, path: string | undefined): string | undefined {
+export function fileOption(flag: string, path: string | undefined, read = readTextFile): string | undefined {
   try {
     if (path === undefined) return undefined;
     if (statSync(path).size > MAX_FILE_BYTES) throw new UsageError(`${path} is larger than 4 MiB`);
-    return readTextFile(path);
+    return read(path);
   } catch (error) {
     throw new UsageError(`${flag}: ${errorText(error)}`);
   }
 }
 
-/** Reads `--ca`. TLS would silently ignore a file that is not PEM, or whose lines end in CR. */
+/** Reads `--ca`. TLS would silently ignore a file that is not a certificate. */
 export function certificateOption(path: string | undefined): string | undefined {
-  const pem = fileOption('--ca', path)?.replace(/\r\n?/g, '\n');
+  const pem = fileOption('--ca', path, readCertificateFile);
   if (pem === undefined || pem.includes('CERTIFICATE-----')) return pem;
   throw new UsageError(`--ca: ${path} contains no certificate in PEM format`);
 }
@@ -49,7 +51,7 @@ export function certificateOption(path: string | undefined): string | undefined 
 /** Makes a parser for Commander, whose error names the option. */
 function parser<Output>(schema: v.GenericSchema<string, Output> | v.GenericSchema<unknown, Output>) {
   return (text: string): Output =>
-    input.readInput('value', schema, text, { error: InvalidArgumentError, secret: true });
+    input.readInput('value', schema, unpadded(text), { error: InvalidArgumentError, secret: true });
 }
 
 export const whole = (min: number, max = 1e12) => parser(input.fromText(input.whole(min, max)));
@@ -76,7 +78,7 @@ const timeOrAge = parser(v.union([seconds, instant], 'a time like 2026-03-01T02:
 /** Parses an ISO 8601 time, or a duration that means "this long ago". Says how it read a time that has no offset. */
 export function time(text: string): string | number {
   const read = timeOrAge(text);
-  if (typeof read === 'string' && !/:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:?\d\d)$/.test(text))
+  if (typeof read === 'string' && !/:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:?\d\d)$/.test(unpadded(text)))
     remark(`Reading "${text}" as ${read} (UTC).`);
   return read;
 }

@@ -1,5 +1,6 @@
 import { errorText } from '../shared/core/error-text.ts';
 import { DatabaseUnavailable, SchemaError } from '../shared/core/errors.ts';
+import { unpadded } from '../shared/core/pasted.ts';
 import { isJson } from '../shared/message/envelope/json.ts';
 import { RequestRefused } from '../shared/operations/requests.ts';
 import { FunctionFailed, FunctionUnreachable } from './errors.ts';
@@ -13,7 +14,7 @@ export async function withFunction<T>(
   const { InvokeCommand, LambdaClient } = await import('@aws-sdk/client-lambda');
   const client = new LambdaClient({});
   const invoke = async (payload: unknown): Promise<unknown> => {
-    const command = new InvokeCommand({ FunctionName: name, Payload: JSON.stringify(payload) });
+    const command = new InvokeCommand({ FunctionName: unpadded(name), Payload: JSON.stringify(payload) });
     const output = await client.send(command).catch((error: unknown) => {
       throw new FunctionUnreachable(`Could not invoke ${name}: ${errorText(error)}`, { cause: error });
     });

@@ -13,6 +13,7 @@ import {
   readInput,
   text,
   trimmed,
+  typeList,
   whole,
 } from '../shared/core/input.ts';
 import { type AcceptedFinding, checkNames } from './checks/index.ts';
@@ -25,6 +26,7 @@ const yesNo = fromText(flag);
 const integer = (from: number, to: number) => fromText(whole(from, to));
 const listOf = <Item extends v.GenericSchema>(item: Item) => fromText(v.array(item, 'a list'));
 const names = nameList();
+const ids = nameList('a list', undefined, (item) => item.split(/[;\s]/));
 const arn = (services: string) =>
   v.pipe(
     trimmed(),
@@ -86,7 +88,7 @@ const inbox = fields({
     queueId: text(),
     keyArn: arn('kms'),
     fifo: flag,
-    messageTypes: names,
+    messageTypes: typeList,
     queueFacts,
   }),
 });
@@ -123,14 +125,23 @@ const settings = (existing: boolean) =>
       tracing: yesNo,
       vpc: yesNo,
       fixedSubnets: yesNo,
-      account: text(12, 12),
-      region: text(),
-      vpcId: text(),
-      subnetIds: names,
-      availabilityZones: names,
+      // The AWS console shows an account as 1111-2222-3333.
+      account: v.pipe(
+        trimmed(),
+        v.transform((id) => id.replaceAll('-', '')),
+        text(12, 12),
+      ),
+      region: trimmed(),
+      vpcId: trimmed(),
+      subnetIds: ids,
+      availabilityZones: ids,
       egress: oneOf('endpoints', 'nat', 'provided'),
       securityGroupDescription: text(),
-      instanceType: text(),
+      instanceType: v.pipe(
+        trimmed(),
+        // The RDS console shows db.t4g.small, and the CDK adds that prefix itself.
+        v.transform((type) => type.replace(/^db\./, '')),
+      ),
       multiAz: yesNo,
       backupDays: integer(1, 35),
       deletionProtection: yesNo,
@@ -139,9 +150,9 @@ const settings = (existing: boolean) =>
       migrationHost: text(),
       migrationPort: integer(1, 65_535),
       databasePort: integer(1, 65_535),
-      databaseSecurityGroupId: text(),
+      databaseSecurityGroupId: trimmed(),
       databaseMaxConnections: integer(1, 1_000_000),
-      databaseResourceId: text(),
+      databaseResourceId: trimmed(),
       databaseProxy: yesNo,
       databaseTls: yesNo,
       schema: text(),
@@ -149,7 +160,7 @@ const settings = (existing: boolean) =>
       loginTables: names,
       loginRoles: names,
       alarmTopicArn: arn('sns'),
-      alarmEmail: text(),
+      alarmEmail: trimmed(),
       logKeyArn: arn('kms'),
     }),
   });

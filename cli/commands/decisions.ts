@@ -1,4 +1,5 @@
 import { UsageError } from '../../shared/core/errors.ts';
+import { pastedUuid } from '../../shared/core/pasted.ts';
 import { isUuid } from '../../shared/message/id.ts';
 import { amount, plural } from '../../shared/operations/format.ts';
 import {
@@ -43,7 +44,7 @@ export function addDecisions(program: Cli): void {
       .withConfirmation()
       .withTarget()
       .action(async (ids: readonly string[], options: DecisionOptions) => {
-        const requests = requestsOf(name, ids, options);
+        const requests = requestsOf(name, ids.flatMap(idsIn), options);
         const report = await withTargetOf(options, (target) => decide(target, name, requests, options));
         if (report) print(report, options);
       });
@@ -75,6 +76,15 @@ async function decide(target: Target, command: Decision, requests: Requests, opt
   const empty = changed.length + refused.length === 0 && (await isEmptyLane(target, options));
   const answer = { command, dryRun, changed, refused, next: null, empty };
   return { answer, text: text(command, answer) + emptyLaneHint(empty), finding: refused.length > 0 };
+}
+
+/** A pasted list may arrive as one argument. */
+function idsIn(argument: string): string[] {
+  const ids = argument
+    .split(/[\s,;]+/)
+    .map(pastedUuid)
+    .filter(Boolean);
+  return ids.length > 0 && ids.every(isUuid) ? ids : [argument];
 }
 
 function requestsOf(command: Decision, ids: readonly string[], options: DecisionOptions) {

@@ -1,4 +1,4 @@
-import { type Duration, Token } from 'aws-cdk-lib';
+import type { Duration } from 'aws-cdk-lib';
 import type * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as rds from 'aws-cdk-lib/aws-rds';
@@ -6,7 +6,6 @@ import type * as secretsmanager from 'aws-cdk-lib/aws-secretsmanager';
 import type { IConstruct, IDependable } from 'constructs';
 import { defaults } from '../../shared/core/defaults.ts';
 import { defined } from '../../shared/core/input.ts';
-import { CERTIFICATE } from '../../shared/engines/common/tls.ts';
 import { DatabaseMembers, type LoginName } from '../deprecated/members.ts';
 import {
   clusterConnections,
@@ -14,6 +13,7 @@ import {
   instanceStorageGib,
   pausesAfter,
 } from './database-limits.ts';
+import { checkDatabaseOptions, withoutPrivateKey } from './database-options.ts';
 import { Engine } from './engine.ts';
 import { grantSecret, registerWithProxy } from './secrets.ts';
 import { PAUSING } from './sleep.ts';
@@ -196,8 +196,7 @@ export class Database extends DatabaseMembers {
     this.metricDimension = source.metricDimension;
     this.dependencies = source.connectables;
     this.#options = options;
-    if (options.ca !== undefined && !Token.isUnresolved(options.ca) && options.ca.search(CERTIFICATE) < 0)
-      throw new Error(`${this.id}: \`ca\` must be the text of a PEM certificate, not the path of its file.`);
+    checkDatabaseOptions(source.construct, options);
     this.login = this.#loginOf(options);
     this.migrationLogin = options.migrationSecret ? { secret: options.migrationSecret } : this.login;
   }
@@ -219,7 +218,7 @@ export class Database extends DatabaseMembers {
       ...(this.proxy && { proxy: true }),
       ...(this.#source.tls === false && { tls: false }),
       ...(this.pausesAfterSeconds && PAUSING),
-      ...defined({ ca, connectSeconds: connectTimeout?.toSeconds() }),
+      ...defined({ ca: ca && withoutPrivateKey(ca), connectSeconds: connectTimeout?.toSeconds() }),
     };
   }
 

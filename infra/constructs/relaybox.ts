@@ -24,7 +24,8 @@ import { Network } from './network.ts';
 import { type ProduceOptions, type Producer, warnOfImportedFunction, warnOfMissingRole } from './producer.ts';
 import { Relay } from './relay.ts';
 import type { RelayboxProps } from './relaybox-props.ts';
-import { sleepInterval } from './sleep.ts';
+import { readSleep, sleepInterval } from './sleep.ts';
+import { warnOfTextFlags } from './text-flags.ts';
 import { HandlerWakes } from './wake-queue.ts';
 import type { Common } from './worker.ts';
 
@@ -62,8 +63,10 @@ export class Relaybox extends Construct {
   readonly #common: Common;
   readonly #wakes = new HandlerWakes(this);
 
-  constructor(scope: Construct, id: string, props: RelayboxProps) {
+  constructor(scope: Construct, id: string, given: RelayboxProps) {
     super(scope, id);
+    const props = given.sleep ? { ...given, sleep: readSleep(given.sleep) } : given;
+    warnOfTextFlags(this, props);
     this.#props = props;
     this.serviceName =
       props.serviceName ?? Names.uniqueResourceName(this, { maxLength: 100, separator: '-' });
@@ -99,6 +102,7 @@ export class Relaybox extends Construct {
   /** Adds an `inboxHandler` function for one or more message types. */
   addHandler(id: string, props: HandlerProps): Handler {
     const handler = this.createHandler(id, props);
+    warnOfTextFlags(handler, props);
     this.#connectToOutbox(handler.function);
     this.handlers.push(handler);
     this.monitoring?.addFunction({ name: `Handler ${id}`, function: handler.function });
@@ -108,6 +112,7 @@ export class Relaybox extends Construct {
   /** Adds an `sqsConsumer` function, which handles messages straight from a queue. */
   addConsumer(id: string, props: ConsumerProps): Consumer {
     const consumer = this.createConsumer(id, props);
+    warnOfTextFlags(consumer, props);
     this.#connectToOutbox(consumer.function);
     configure(consumer.function, this.#wakes.variables());
     this.#wakes.grantAdd(consumer.function);

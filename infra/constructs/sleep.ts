@@ -1,4 +1,6 @@
 import { Duration } from 'aws-cdk-lib';
+import * as v from 'valibot';
+import { readInput, tolerantFields } from '../../shared/core/input.ts';
 import { Engine } from './engine.ts';
 
 /** Options for a database that pauses when it is idle. */
@@ -9,6 +11,24 @@ export interface SleepOptions {
 
 /** The connection settings for a database that pauses. Aurora takes 15 to 30 s to resume. */
 export const PAUSING = { connectSeconds: 40, idleSeconds: 20 } as const;
+
+/** Not `instanceof`: the application may have a copy of the CDK of its own. */
+const isDuration = (value: unknown): value is Duration => typeof Object(value).toSeconds === 'function';
+
+const sleepOptions = tolerantFields('sleep', {
+  interval: v.optional(v.custom(isDuration, 'a Duration, such as Duration.hours(6)')),
+});
+
+/** Reads `sleep` as it was meant. A context value arrives as text, and a bare `Duration` is an easy slip. */
+export function readSleep(given: unknown): boolean | SleepOptions {
+  if (isDuration(given)) return { interval: given };
+  if (!given) return false;
+  if (typeof given === 'object') return readInput('`sleep`', sleepOptions, given) as SleepOptions;
+  const word = String(given).trim().toLowerCase();
+  if (['true', '1', 'yes', 'on'].includes(word)) return true;
+  if (['false', '0', 'no', 'off'].includes(word)) return false;
+  throw new Error(`\`sleep\` must be true, false or { interval: Duration.hours(6) }, but is ${word}.`);
+}
 
 /** The interval of a sleeping deployment's schedules. Undefined without `sleep`. */
 export function sleepInterval(

@@ -4,7 +4,7 @@ import * as rds from 'aws-cdk-lib/aws-rds';
 import { Secret } from 'aws-cdk-lib/aws-secretsmanager';
 import type { Construct } from 'constructs';
 import { defined } from '../../shared/core/input.ts';
-import { readTextFile } from '../../shared/core/outside-text.ts';
+import { readCertificateFile } from '../../shared/engines/common/certificate-file.ts';
 import { Database } from '../constructs/database.ts';
 import { Engine } from '../constructs/engine.ts';
 import type { AppSettings } from '../context.ts';
@@ -22,6 +22,16 @@ export function appDatabase(scope: Construct, settings: AppSettings, vpc: ec2.IV
   if (vpc === undefined) {
     throw new Error(
       'Cannot create a database on an emulator or without a VPC. Set relaybox:database=existing.',
+    );
+  }
+  if (
+    settings.databaseHost !== '' ||
+    settings.databaseSecretArn !== '' ||
+    settings.databaseTls !== undefined
+  ) {
+    Annotations.of(scope).addWarningV2(
+      'relaybox:ignored-database-settings',
+      'relaybox:databaseHost, databaseSecretArn and databaseTls have no effect, because the app creates a new database. Remove them, or set relaybox:database=existing.',
     );
   }
   const { databaseIam: iamAuthentication = settings.logins === 'iam' } = settings;
@@ -83,7 +93,7 @@ function existing(scope: Construct, settings: AppSettings, vpc: ec2.IVpc | undef
 }
 
 function ownRoot({ databaseCaFile }: AppSettings) {
-  return databaseCaFile === undefined ? {} : { ca: readTextFile(databaseCaFile).replace(/\r\n?/g, '\n') };
+  return databaseCaFile === undefined ? {} : { ca: readCertificateFile(databaseCaFile) };
 }
 
 /** By default a standby, backups and deletion protection, so losing the instance loses no data. */

@@ -5,6 +5,7 @@
 import * as v from 'valibot';
 import { ConfigurationError } from './errors.ts';
 import { nearest, tolerate } from './names.ts';
+import { unpadded } from './pasted.ts';
 import { withoutSecrets } from './secrets.ts';
 
 /** Environment variables, as `process.env` has them. */
@@ -166,14 +167,31 @@ const parsed = v.rawTransform<unknown, unknown>(({ dataset: { value }, addIssue 
   }
 });
 
-/** A list of names, as JSON or separated by commas. Each name is trimmed. */
-export function nameList(message = 'a list', maxLength?: number) {
+/**
+ * A list of names, as JSON or separated by commas. Each name is trimmed, and loses the quotes of a list without brackets.
+ * @param read gives the names that stand between two commas
+ */
+export function nameList(message = 'a list', maxLength?: number, read = (item: string) => item.split(';')) {
   const split = (value: unknown) =>
     typeof value === 'string' && !/^\s*["']?[[{]/.test(value)
-      ? value.split(/[,\r\n]/).filter((name) => name.trim() !== '')
+      ? value
+          .split(/[,\r\n]/)
+          .flatMap((item) => read(unpadded(item)))
+          .map((name) => unpadded(name))
+          .filter((name) => name !== '')
       : value;
   return v.pipe(v.unknown(), v.transform(split), fromText(v.array(trimmed(maxLength), message)));
 }
+
+/**
+ * The message types to accept. A type that is missing loses its messages, and one too many costs nothing. So `a b` and
+ * `a; b` count both as one type and as two, unless they read like EventBridge's `Object Created`.
+ */
+export const typeList = nameList('a list of message types', 200, (item) => {
+  const isTitle = /(?:^| )[A-Z][a-z]+(?: |$)/.test(item) && !/["']/.test(item);
+  const parts = item.split(isTitle || /;|["']\s/.test(item) ? /;|["']\s+["']/ : /\s+/);
+  return parts.length > 1 && item.length <= 200 ? [item, ...parts] : parts;
+});
 
 /** Drops undefined fields, so that spreading the result over defaults keeps them. */
 export function defined<T extends object>(object: T): { [K in keyof T]?: Exclude<T[K], undefined> } {

@@ -2,6 +2,7 @@ import * as v from 'valibot';
 import { defaults } from '../core/defaults.ts';
 import { RelayboxError } from '../core/errors.ts';
 import { fields, flag, oneOf, optional, readInput, text, whole } from '../core/input.ts';
+import { bareId, pastedUuid } from '../core/pasted.ts';
 import { unstorable } from '../core/text.ts';
 import { isUuid } from '../message/id.ts';
 import { type Box, discardable, type LaneName, listStates, traceRows } from './responses.ts';
@@ -14,11 +15,11 @@ export class RequestRefused extends RelayboxError {
 // PostgreSQL can't store NUL in text.
 const string = (max: number, min = 1) =>
   v.pipe(text(min, max), v.excludes('\0', 'a string with no NUL characters'));
-const uuid = v.pipe(v.string('a UUID'), v.check(isUuid, 'a UUID'), v.toLowerCase());
+const uuid = v.pipe(v.string('a UUID'), v.transform(pastedUuid), v.check(isUuid, 'a UUID'));
 const idOrEnding = v.pipe(
   v.string('a UUID'),
   // The console shows an ending behind an ellipsis, which gets copied with it.
-  v.transform((id) => id.replace(/^(?:…|\.{3})/, '').toLowerCase()),
+  v.transform((id) => pastedUuid(id).replace(/^…/, '')),
   v.check((id) => isUuid(id) || /^[\da-f]{12}$/.test(id), 'a UUID, or its last 12 characters'),
 );
 const ids = v.pipe(
@@ -58,7 +59,7 @@ const filter = {
     unhandled: flag,
   }),
 };
-const group = v.optional(v.pipe(v.string(), v.regex(/^[\da-f]{16}$/, 'a group id')));
+const group = v.optional(v.pipe(v.string(), v.transform(bareId), v.regex(/^[\da-f]{16}$/, 'a group id')));
 const payload = v.pipe(
   v.unknown(),
   // Wrapped, so that an error never quotes it.

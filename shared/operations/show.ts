@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { unpadded } from '../core/pasted.ts';
 import { isJson } from '../message/envelope/json.ts';
 import { isUuid } from '../message/id.ts';
 import { parseJson } from '../message/numbers.ts';
@@ -38,7 +39,13 @@ export async function show(store: Operations, request: RequestOf<'show'>): Promi
   for (const box of id ? (['outbox', 'inbox'] as const) : (['inbox'] as const)) {
     for (const row of await store.show(box, request)) messages.push(await shown(store, box, row));
   }
-  return { messages };
+  if (messages.length > 0 || !source || !externalMessageId) return { messages };
+  // A sender's id can have any form, so its padding goes only if nothing matches with it.
+  const bare = { source: unpadded(source), externalMessageId: unpadded(externalMessageId) };
+  const differs = bare.source !== source || bare.externalMessageId !== externalMessageId;
+  return differs && bare.source && bare.externalMessageId
+    ? await show(store, { ...request, ...bare })
+    : { messages };
 }
 
 async function showByEnding(

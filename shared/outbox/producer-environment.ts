@@ -12,6 +12,7 @@ import {
   whole,
   withoutStrays,
 } from '../core/input.ts';
+import { variableText } from '../core/outside-text.ts';
 import { planHintLevels, type TableNames, type TableOptions } from '../core/tables.ts';
 import type { DestinationTable } from '../message/limits.ts';
 import { invocationTraceparent } from '../publish/traceparent.ts';
@@ -53,16 +54,22 @@ export function tableNamesOf(
 ): TableNames {
   const given = defined({ schema, outboxTable, inboxTable });
   if (Object.keys(given).length > 0) return given;
+  // Read as the functions read them, or a line end would give the producer other tables.
+  const name = (variable: string) => variableText(variable, env[variable]) || undefined;
   return defined({
-    schema: env['RELAYBOX_SCHEMA'] || undefined,
-    outboxTable: env['RELAYBOX_OUTBOX_TABLE'] || undefined,
-    inboxTable: env['RELAYBOX_INBOX_TABLE'] || undefined,
+    schema: name('RELAYBOX_SCHEMA'),
+    outboxTable: name('RELAYBOX_OUTBOX_TABLE'),
+    inboxTable: name('RELAYBOX_INBOX_TABLE'),
   });
 }
 
 /** The level that `RELAYBOX_PLAN_HINTS` sets. */
 export function planHintsFromEnvironment(env: Environment = process.env): TableOptions['planHints'] {
-  return readInput('RELAYBOX_PLAN_HINTS', oneOf(...planHintLevels), env['RELAYBOX_PLAN_HINTS'] || 'strict');
+  return readInput(
+    'RELAYBOX_PLAN_HINTS',
+    oneOf(...planHintLevels),
+    env['RELAYBOX_PLAN_HINTS']?.trim() || 'strict',
+  );
 }
 
 const optionNames: (keyof (ProducerOptions & TableOptions))[] = [

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { unpadded } from '../../../shared/core/pasted.ts';
 import { laneLabel, oneLine } from '../../../shared/operations/format.ts';
 import { useAsk } from './api.ts';
 import { capital, submitted } from './parts.tsx';
@@ -29,13 +30,16 @@ export function Filters({ view, params }: { view: 'failed' | 'messages'; params:
     const { lane = '{}', since, until, type, ...fields } = submitted(event);
     const chosen: Params = JSON.parse(lane);
     const [from, to] = [since, until].map((time) => time && new Date(time).toISOString());
+    // A key that came with the address is exact. One that was typed or pasted is not.
+    const tidy = (typed = '', exact?: string) => (typed === exact ? typed : unpadded(typed));
     const unhandled = lane === current && params.unhandled;
     location.assign(
       href(view, {
         ...params,
         ...fields,
         ...chosen,
-        messageType: chosen.box === 'outbox' ? type : chosen.messageType,
+        messageType: chosen.box === 'outbox' ? tidy(type, params.messageType) : chosen.messageType,
+        partitionKey: tidy(fields['partitionKey'], params.partitionKey),
         since: from,
         until: to,
         unhandled,

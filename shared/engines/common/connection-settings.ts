@@ -1,3 +1,4 @@
+import { isIPv6 } from 'node:net';
 import { ConfigurationError } from '../../core/errors.ts';
 import type { LoginHost, Logins } from './credentials.ts';
 
@@ -17,8 +18,13 @@ export interface ConnectionHost extends LoginHost {
   readonly idleSeconds?: number | undefined;
 }
 
+/** A host, with what only a URL can say. */
+interface UrlHost extends ConnectionHost {
+  readonly wantsChannelBinding?: boolean;
+}
+
 /** A host with TLS decided. */
-export type ResolvedHost = ConnectionHost & { readonly tls: boolean | 'strict' };
+export type ResolvedHost = UrlHost & { readonly tls: boolean | 'strict' };
 
 /** How connections behave. The defaults suit a function. */
 export interface ConnectOptions {
@@ -48,9 +54,7 @@ export interface UrlForm {
   readonly protocols: readonly string[];
   readonly example: string;
   /** The parameters it may have: what each value sets, or `ignored`. */
-  readonly parameters: Readonly<
-    Record<string, Readonly<Record<string, Partial<ConnectionHost>>> | 'ignored'>
-  >;
+  readonly parameters: Readonly<Record<string, Readonly<Record<string, Partial<UrlHost>>> | 'ignored'>>;
 }
 
 /** Reads and checks settings. Throws `ConfigurationError`, which never quotes a URL: it may hold a password. */
@@ -67,13 +71,29 @@ export function isLoopback(host: string): boolean {
   return /^(?:localhost|::1|\[::1\]|127(?:\.\d{1,3}){3}|\/.*)$/i.test(host);
 }
 
+/** True for a bare host name or address. A folder is that of a Unix socket. */
+export function isHost(host: string): boolean {
+  return host.startsWith('/') || isIPv6(host.replace(/^\[|\]$/g, '')) || !/[\s:,;=?/@"'`]/.test(host);
+}
+
+/** What people copy along with a URL, or instead of one. */
+const NOT_A_URL: readonly (readonly [RegExp, string])[] = [
+  [/^["'`“‘]/, 'is in quotes. Remove them'],
+  [/^psql\s/, 'is a psql command. Keep only the URL, without its quotes'],
+  [/^[\w ]+=\W?\w+:\/\//, "begins with a variable's name. Keep only what follows the ="],
+  [/^jdbc:/, 'is a JDBC URL, which is not supported'],
+  [
+    /^[\w ]+=|^\w+:\/\/[\w.-]+(?::\d+)?;[\w ]+=/,
+    'is a connection string of name=value pairs, which is not supported',
+  ],
+];
+
 function readUrl(given: string, form: UrlForm): ConnectionHost {
   const invalid = (what: string) =>
     new ConfigurationError(`The database URL ${what}. The URL must look like ${form.example}`);
   const text = String(given).trim();
-  if (/^["'`]/.test(text)) throw invalid('is in quotes. Remove them');
-  if (/^[\w ]+=/.test(text))
-    throw invalid('is a connection string of name=value pairs, which is not supported');
+  const [, mistake] = NOT_A_URL.find(([pattern]) => pattern.test(text)) ?? [];
+  if (mistake) throw invalid(mistake);
   if (!URL.canParse(text)) throw invalid('could not be parsed. Percent-encode any special characters');
   const url = new URL(text);
   if (!form.protocols.includes(url.protocol)) throw invalid(`begins with "${url.protocol}"`);
@@ -97,8 +117,11 @@ function readUrl(given: string, form: UrlForm): ConnectionHost {
 function readParameter(name: string, value: string, { parameters }: UrlForm): Partial<ConnectionHost> {
   const values = Object.hasOwn(parameters, name) ? parameters[name] : undefined;
   if (values === undefined) {
+    const instead = /^(?:sslrootcert|trustServerCertificate)$/i.test(name)
+      ? ', and pass a private root certificate as `ca` or --ca'
+      : '';
     throw new ConfigurationError(
-      `The database URL contains the unsupported parameter "${plain(name)}". Remove it. The supported parameters are: ${Object.keys(parameters).join(', ')}.`,
+      `The database URL contains the unsupported parameter "${plain(name)}". Remove it${instead}. The supported parameters are: ${Object.keys(parameters).join(', ')}.`,
     );
   }
   if (values === 'ignored') return {};

@@ -2,6 +2,7 @@ import { type Instant, instant, since } from '../../core/deadline.ts';
 import { errorText } from '../../core/error-text.ts';
 import { DatabaseUnavailable } from '../../core/errors.ts';
 import { withoutBom } from '../../core/outside-text.ts';
+import { unpadded } from '../../core/pasted.ts';
 import { within } from '../../core/time-limit.ts';
 
 /** How each new connection gets its password. */
@@ -82,10 +83,20 @@ export async function openWith<Connection>(
       return await open(login);
     } catch (error) {
       if (!refused(error)) throw error;
-      refusal = error;
+      refusal = withPasswordHint(error, login);
     }
   }
   throw refusal ?? new DatabaseUnavailable('The database secret has no value');
+}
+
+/** Such a password can be right, so only a refusal makes it suspect. The error keeps its class and code. */
+function withPasswordHint(refusal: unknown, { password }: Login): unknown {
+  const pasted = unpadded(password) !== password || /^(?:\[.*\]|<.*>|\$?\{.*\}|\*+)$/.test(password);
+  if (pasted && refusal instanceof Error) {
+    refusal.message +=
+      '. The password begins or ends with a space, a line end, a quote or a bracket, or is a placeholder. Check what was copied with it';
+  }
+  return refusal;
 }
 
 function same(one: Login, other: Login): boolean {

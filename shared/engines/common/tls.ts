@@ -1,6 +1,8 @@
+import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 // A namespace import, because early versions of Node 22 lack `getCACertificates`.
 import * as tls from 'node:tls';
+import { warnOnce } from '../../core/warn.ts';
 
 /** Lambda keeps Amazon's roots here, but loads them only on request. They cover the regions that aws-ssl-profiles lacks. */
 const LAMBDA_ROOTS = '/var/runtime/ca-cert.pem';
@@ -12,7 +14,7 @@ let shared: Promise<tls.SecureContext> | undefined;
 
 /** The trusted roots as PEM, for a driver that builds its own context. */
 export async function trustedCertificates(ca?: string): Promise<string[]> {
-  if (ca !== undefined) return [ca, ...nodeRoots()];
+  if (ca !== undefined) return [...certificatesIn(ca), ...nodeRoots()];
   const { default: rds } = await import('aws-ssl-profiles');
   const ofLambda = (await readFile(LAMBDA_ROOTS, 'utf8').catch(() => '')).match(CERTIFICATE) ?? [];
   // Each root is parsed at a cold start, and the lists overlap.
@@ -25,6 +27,53 @@ export async function trustedRoots(ca?: string): Promise<tls.SecureContext> {
   if (ca !== undefined) return tls.createSecureContext({ ca: await trustedCertificates(ca) });
   shared ??= (async () => tls.createSecureContext({ ca: await trustedCertificates() }))();
   return await shared;
+}
+
+/** TLS skips a certificate in silence if its lines were joined, indented or escaped, so each is rebuilt from its Base64. */
+function certificatesIn(ca: string): string[] {
+  const found = String(ca).match(CERTIFICATE) ?? [];
+  const read = found.flatMap((pem) => {
+    try {
+      const base64 = pem.replace(/-----[A-Z ]+-----|\\+[rn]/g, '');
+      return new X509Certificate(Buffer.from(base64, 'base64')).toString();
+    } catch {
+      return [];
+    }
+  });
+  if (read.length < found.length)
+    warnOnce('A certificate in `ca` is damaged or incomplete, so it is not trusted. Download it again.');
+  else if (!String(ca).includes('CERTIFICATE-----'))
+    warnOnce('`ca` holds no certificate, so it has no effect. Pass the text of a PEM file, not its path.');
+  // OpenSSL knows other labels too, such as TRUSTED CERTIFICATE.
+  return found.length > 0 ? read : [ca];
+}
+
+/** Warns of settings that leave a connection less protected than they suggest. */
+export function warnOfWeakTls(encrypted: boolean, ca: string | undefined): void {
+  if (encrypted && process.env['NODE_TLS_REJECT_UNAUTHORIZED'] === '0') {
+    warnOnce(
+      "NODE_TLS_REJECT_UNAUTHORIZED=0 turns off the check of the database's certificate, except on SQL Server without strict encryption. Remove it, and pass the root certificate as `ca` or --ca.",
+    );
+  }
+  if (!encrypted && ca !== undefined) warnOfNoTls('The root certificate (`ca` or --ca)');
+}
+
+/** For a setting that needs TLS, on a connection without it. */
+export function warnOfNoTls(setting: string): void {
+  warnOnce(
+    `${setting} has no effect, because the database connection does not use TLS, which is the default for this machine's own addresses. Turn it on with sslmode=require or encrypt=true in the URL, or with "tls": true.`,
+  );
+}
+
+/** OpenSSL's words for a chain that ends in no trusted root. SQL Server's driver keeps only the text. */
+const UNTRUSTED =
+  /self[- ]signed certificate|unable to (?:verify the first|get (?:local )?issuer) certificate/;
+
+/** Replaces Node's advice for an untrusted root, which does not apply on Lambda. Other reasons pass unchanged. */
+export function withTlsAdvice(reason: string): string {
+  if (!UNTRUSTED.test(reason)) return reason;
+  const cause = reason.replace(/; if the root CA is installed locally.*?--use-system-ca/g, '');
+  return `${cause}. Pass your provider's root certificate: as \`ca\` in the stack or in RELAYBOX_DATABASE, as --ca on the command line, or else in NODE_EXTRA_CA_CERTS.`;
 }
 
 /** Includes `NODE_EXTRA_CA_CERTS` if this version of Node exposes them. */

@@ -1,8 +1,11 @@
-import { isIPv6 } from 'node:net';
 import * as v from 'valibot';
 import { ConfigurationError } from '../../core/errors.ts';
 import { between, fields, flag, oneOf, text, trimmed, whole } from '../../core/input.ts';
-import type { ConnectionHost, ConnectionSettings } from '../../engines/common/connection-settings.ts';
+import {
+  type ConnectionHost,
+  type ConnectionSettings,
+  isHost,
+} from '../../engines/common/connection-settings.ts';
 import { CERTIFICATE } from '../../engines/common/tls.ts';
 
 /** How to reach the database: a URL on a laptop, or a host with a secret or IAM on AWS. */
@@ -16,10 +19,6 @@ export interface DatabaseHost extends ConnectionHost {
 }
 
 const PORTS = { postgres: 5432, sqlserver: 1433 } as const;
-
-/** A folder is that of a Unix socket. */
-const isHost = (host: string) =>
-  host.startsWith('/') || isIPv6(host.replace(/^\[|\]$/g, '')) || !/[\s:,/@]/.test(host);
 
 /** The JSON in `RELAYBOX_DATABASE`. */
 export const databaseHost = v.pipe(

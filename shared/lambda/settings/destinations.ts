@@ -18,6 +18,7 @@ const bus = v.pipe(
 const url = v.pipe(
   trimmed(),
   v.check((given) => !/^arn:|^[\w.-]+$/.test(given), "the queue's URL, not its name or ARN"),
+  v.excludes('console.aws.amazon.com', "the queue's URL, not the address of its page in the AWS console"),
   v.transform((given) => given.replace(/\/+$/, '')),
 );
 

@@ -8,11 +8,11 @@ import {
   flag,
   fromText,
   named,
-  nameList,
   oneOf,
   optional,
   readInput,
   text,
+  typeList,
   whole,
 } from '../../core/input.ts';
 import { nearMiss } from '../../core/names.ts';
@@ -106,7 +106,12 @@ const backoffOver = (fallback: Backoff) =>
 /** The variables that `readSettings` reads. docs/configuration.md explains each. */
 export const variables = optional({
   RELAYBOX_DATABASE: fromText(databaseHost),
-  RELAYBOX_DATABASE_URL: v.pipe(text(), v.url('a URL like postgres://user:password@host:5432/database')),
+  RELAYBOX_DATABASE_URL: v.pipe(
+    text(),
+    v.url(
+      'a URL like postgres://user:password@host:5432/database, without quotes, and with special characters percent-encoded',
+    ),
+  ),
   RELAYBOX_SCHEMA: text(),
   RELAYBOX_OUTBOX_TABLE: text(),
   RELAYBOX_INBOX_TABLE: text(),
@@ -121,7 +126,7 @@ export const variables = optional({
   RELAYBOX_MONITORING: oneOf('essential', 'full'),
   RELAYBOX_CONSUMER: text(),
   RELAYBOX_INBOX_SOURCE: text(),
-  RELAYBOX_INBOX_MESSAGE_TYPES: v.pipe(nameList('a list of message types', 200), common.messageTypes),
+  RELAYBOX_INBOX_MESSAGE_TYPES: v.pipe(typeList, common.messageTypes),
   RELAYBOX_CLOUDEVENT_IDENTITY: common.cloudEventIdentity,
   RELAYBOX_ENVELOPE_MARK: common.envelopeMark,
   RELAYBOX_FIFO_GROUP: common.fifoGroup,

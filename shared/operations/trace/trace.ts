@@ -1,3 +1,4 @@
+import { bareId, unpadded } from '../../core/pasted.ts';
 import { isUuid } from '../../message/id.ts';
 import type { Deployment, Operations } from '../port.ts';
 import { type RequestOf, rowIdIn } from '../requests.ts';
@@ -15,7 +16,8 @@ export async function trace(
   const { id, around } = request;
   const finder = new Finder(store, request.rows, await store.archive());
   const rowId = rowIdIn(id);
-  const typed = distinct(isUuid(id) ? [id, id.toLowerCase()] : [id]);
+  // A sender's id can have any form, so the text also counts as it is.
+  const typed = distinct([id, unpadded(id), bareId(id), rowId && isUuid(rowId) ? rowId : null]);
   const ending = rowId && !isUuid(rowId) ? rowId : undefined;
 
   // First, the messages that the id names.
@@ -80,5 +82,5 @@ function inOrderOfCreation(a: TracedMessage, b: TracedMessage): number {
 }
 
 function distinct(values: readonly (string | null)[]): string[] {
-  return [...new Set(values)].filter((value) => value !== null);
+  return [...new Set(values)].filter((value): value is string => Boolean(value));
 }

@@ -14,7 +14,7 @@ const form: UrlForm = {
     sslmode: { 'verify-full': { tls: true }, require: { tls: true }, disable: { tls: false } },
     pgbouncer: { true: { proxy: true }, false: {} },
     // The channel is bound whenever the server offers it.
-    channel_binding: { require: {}, prefer: {}, disable: {} },
+    channel_binding: { require: { wantsChannelBinding: true }, prefer: {}, disable: {} },
     // These configure Prisma or libpq. Accepting them lets you share one URL with your application.
     schema: 'ignored',
     connection_limit: 'ignored',

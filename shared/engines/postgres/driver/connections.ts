@@ -4,6 +4,7 @@ import { DatabaseUnavailable, RelayboxError } from '../../../core/errors.ts';
 import type { Transaction, TransactionLimits } from '../../../transaction/transaction.ts';
 import type { ConnectionSettings, ConnectOptions, ResolvedHost } from '../../common/connection-settings.ts';
 import { loginsOf, openWith } from '../../common/credentials.ts';
+import { withTlsAdvice } from '../../common/tls.ts';
 import type { Connection } from './connection.ts';
 import { loginRefused, mayHaveRun, refusedByServer } from './connection-errors.ts';
 import { resolveSettings } from './connection-settings.ts';
@@ -165,5 +166,8 @@ function notRun(cause: unknown): never {
 /** A socket error says little by itself. Server errors pass through with their code. */
 function explain(cause: unknown): unknown {
   if (cause instanceof RelayboxError || cause instanceof pg.DatabaseError) return cause;
-  return new DatabaseUnavailable(`The connection to the database failed: ${errorText(cause)}`, { cause });
+  return new DatabaseUnavailable(
+    `The connection to the database failed: ${withTlsAdvice(errorText(cause))}`,
+    { cause },
+  );
 }

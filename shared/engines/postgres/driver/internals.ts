@@ -78,6 +78,7 @@ export function useParsers(cursor: object, types: pg.CustomTypesConfig): void {
 export interface Listeners {
   commandComplete?(message: { readonly text: string }): void;
   readyForQuery?(message: { readonly status: string }): void;
+  authenticationSASL?(message: { readonly mechanisms: readonly string[] }): void;
   errorMessage?(error: pg.DatabaseError): void;
 }
 

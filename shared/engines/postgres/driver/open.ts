@@ -1,10 +1,11 @@
 import pg from 'pg';
 import { within } from '../../../core/time-limit.ts';
+import { warnOnce } from '../../../core/warn.ts';
 import type { ConnectOptions, ResolvedHost } from '../../common/connection-settings.ts';
 import type { Login } from '../../common/credentials.ts';
-import { trustedRoots } from '../../common/tls.ts';
+import { trustedRoots, warnOfNoTls, warnOfWeakTls } from '../../common/tls.ts';
 import { Connection } from './connection.ts';
-import { announcedProcessId } from './internals.ts';
+import { announcedProcessId, listen } from './internals.ts';
 import { run } from './query.ts';
 
 const READ_COMMITTED = "SET default_transaction_isolation = 'read committed'";
@@ -15,12 +16,17 @@ const RESET = 'SET SESSION AUTHORIZATION DEFAULT; RESET ROLE; RESET ALL';
 const ABOUT_SESSION = `SELECT pg_catalog.pg_backend_pid() AS pid, pg_catalog.current_setting('search_path') AS path,
   pg_catalog.current_setting('default_transaction_isolation') AS level`;
 
+const UNBOUND =
+  'The database URL has channel_binding=require, but the server did not offer channel binding, and Relaybox connected without it. Use TLS and a SCRAM password, or remove the parameter.';
+
 /** Opens one connection. Its pool adds the client's `release`. */
 export async function openConnection(
   host: ResolvedHost,
   login: Login,
   options: ConnectOptions & { readonly connectTimeoutMs: number },
 ): Promise<Connection> {
+  warnOfWeakTls(host.tls !== false, options.ca ?? host.ca);
+  if (!host.tls && /^(?:require|verify)/.test(process.env['PGSSLMODE'] ?? '')) warnOfNoTls('PGSSLMODE');
   const client = new pg.Client({
     host: host.host,
     port: host.port ?? 5432,
@@ -33,12 +39,20 @@ export async function openConnection(
     ...(!host.proxy && { application_name: options.applicationName ?? 'relaybox' }),
   });
   const connection = Connection.of(client as pg.PoolClient);
+  let bound = false;
+  const stopListening = listen(client, {
+    authenticationSASL({ mechanisms }) {
+      bound = mechanisms.includes('SCRAM-SHA-256-PLUS');
+    },
+  });
   try {
     await within(
       options.connectTimeoutMs,
       () => client.connect(),
       'The database did not accept a connection',
     );
+    stopListening();
+    if (host.wantsChannelBinding && !bound) warnOnce(UNBOUND);
     await setUpSession(connection, host, options.connectTimeoutMs);
     return connection;
   } catch (error) {

@@ -1,6 +1,7 @@
 import { errorText } from '../../../core/error-text.ts';
 import { DatabaseUnavailable, RelayboxError } from '../../../core/errors.ts';
 import { retryRolledBack, SQL_SERVER_DEADLOCKS } from '../../../core/retry.ts';
+import { withTlsAdvice } from '../../common/tls.ts';
 
 interface DriverError {
   readonly number?: unknown;
@@ -102,7 +103,9 @@ export function connectionLost(error: unknown): boolean {
 /** An outage of the database, with the driver's error as its cause. */
 export function unavailable(cause: unknown): RelayboxError {
   if (cause instanceof RelayboxError) return cause;
-  return new DatabaseUnavailable(`The database is unavailable: ${errorText(cause)}`, { cause });
+  return new DatabaseUnavailable(`The database is unavailable: ${withTlsAdvice(errorText(cause))}`, {
+    cause,
+  });
 }
 
 /** Turns an outage into `DatabaseUnavailable`. An error in the statement itself passes through with its number. */

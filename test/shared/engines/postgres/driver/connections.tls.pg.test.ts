@@ -1,12 +1,15 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect as connectTcp, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createSecureContext, TLSSocket } from 'node:tls';
-import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, inject, onTestFinished, test, vi } from 'vitest';
+import { readCertificateFile } from '../../../../../shared/engines/common/certificate-file.ts';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import { freePort } from '../../../../../shared/testing/postgres.ts';
+import { watchWarnings } from '../../../../support/warnings.ts';
 
 let folder: string;
 let ca: string;
@@ -94,6 +97,46 @@ describe.skipIf(!possible)('TLS', () => {
 
   test('a server signed by the given root is trusted', async () => {
     expect(await ask('localhost', { ca })).toEqual([{ one: 1 }]);
+  });
+
+  test('an untrusted root names the option that fixes it', async () => {
+    await expect(ask('localhost')).rejects.toThrow(/certificate \(DEPTH_ZERO\w+\)\. Pass .*`ca`.* --ca/);
+  });
+
+  test.each(['\\n', ' ', '\r', '\n    ', ''])('a root whose lines end in %j is trusted', async (end) => {
+    const warnings = watchWarnings();
+    expect(await ask('localhost', { ca: ca.replaceAll('\n', end) })).toEqual([{ one: 1 }]);
+    expect(warnings()).toEqual([]);
+  });
+
+  test('a root in the binary form is trusted', async () => {
+    const file = join(folder, 'root.cer');
+    writeFileSync(file, new X509Certificate(ca).raw);
+    expect(await ask('localhost', { ca: readCertificateFile(file) })).toEqual([{ one: 1 }]);
+  });
+
+  test('a damaged root, or a path in its place, is named', async () => {
+    const warnings = watchWarnings();
+    for (const wrong of [ca.replace(/\n.*\n/, '\n'), 'root.crt'])
+      await expect(ask('localhost', { ca: wrong })).rejects.toThrow(/self.signed/);
+    expect(warnings()).toEqual([expect.stringContaining('damaged'), expect.stringContaining('not its path')]);
+  });
+
+  test('NODE_TLS_REJECT_UNAUTHORIZED=0 still connects, with a warning', async () => {
+    const warnings = watchWarnings();
+    vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0');
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(await ask('localhost')).toEqual([{ one: 1 }]);
+    expect(warnings()).toContainEqual(expect.stringContaining("the database's certificate"));
+  });
+
+  test('settings that need TLS are named on a connection without it', async () => {
+    const warnings = watchWarnings();
+    vi.stubEnv('PGSSLMODE', 'verify-full');
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const database = connect({ url: `${inject('postgresUrl')}?channel_binding=require` }, { ca });
+    await database.query('SELECT').finally(() => database.end());
+    expect(warnings().join('\n')).toMatch(/--ca\) has no effect.*PGSSLMODE has no effect.*channel_binding/s);
   });
 
   test('a certificate for another name is refused', async () => {

@@ -1,0 +1,25 @@
+import { Annotations } from 'aws-cdk-lib';
+import type { IConstruct } from 'constructs';
+
+/** These hold text of the application's own. */
+const OPAQUE = ['environment', 'define'];
+
+/** Context values and variables arrive as text, and the compiler lets them through as `any`. */
+export function warnOfTextFlags(scope: IConstruct, props: object): void {
+  for (const path of textFlags(props, '')) {
+    Annotations.of(scope).addWarningV2(
+      'relaybox:text-flag',
+      `${scope.node.path}: \`${path}\` is the text 'false', which does not turn it off. Pass the boolean false.`,
+    );
+  }
+}
+
+function textFlags(props: object, prefix: string, depth = 3): string[] {
+  return Object.entries(props).flatMap(([name, value]) => {
+    if (value === 'false') return [prefix + name];
+    const plain = Array.isArray(value) || value?.constructor === Object;
+    return plain && depth > 0 && !OPAQUE.includes(name)
+      ? textFlags(value, `${prefix}${name}.`, depth - 1)
+      : [];
+  });
+}
