@@ -1,11 +1,14 @@
 import { Rejected, RetryAfter, Throttled, Unavailable } from '../../shared/core/errors.ts';
 import { inboxBatchHandlerFor } from '../../shared/lambda/functions/inbox-batch-handler.ts';
 import { type InboxHandlerFunction, inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
+import { type SqsConsumerFunction, sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
 import type { Settings as FunctionSettings } from '../../shared/lambda/settings/environment.ts';
-import type { HandlerOf } from '../../shared/lambda/transaction/bound-handler.ts';
+import type { HandlerContextOf, HandlerOf } from '../../shared/lambda/transaction/bound-handler.ts';
+import type { Message as Handled } from '../../shared/message/message.ts';
 import type { Process } from './clock.ts';
 import { type SimulatedTx, simulatedEngine } from './database.ts';
-import { handlerTimeouts, isBatched, RETRY, rateOf, type Settings } from './settings.ts';
+import { forInbox, forOutbox, newMessages, noteCommit } from './messages.ts';
+import { CONSUMED, handlerTimeouts, isBatched, RETRY, rateOf, type Settings } from './settings.ts';
 import type { Message, World } from './world.ts';
 
 export const SERVICE_FAULTS = ['refuses', 'hangs'] as const;
@@ -17,19 +20,15 @@ export const LATER_SECONDS = 1_000;
 export const HOLD_SECONDS = 3;
 
 /** The longest that a handler works on a message that passes. */
-export function handlerMs({ inHandler }: Message, settings: Settings): number {
-  return inHandler === 'slow' ? (Math.min(...handlerTimeouts(settings)) * 1000) / 4 : 50;
+export function handlerMs({ inHandler, type }: Message, settings: Settings): number {
+  const timeouts = type === CONSUMED ? [settings.lambdaTimeoutSeconds] : handlerTimeouts(settings);
+  return inHandler === 'slow' ? (Math.min(...timeouts) * 1000) / 4 : 50;
 }
 
 const NEVER_MS = 1e12;
 
-/** The user's side of a handler function. It is written as the guide to failures shows. */
-export function handlerFunction(
-  world: World,
-  process: Process,
-  types: readonly string[],
-  functionSettings: FunctionSettings,
-): InboxHandlerFunction {
+/** The user's side of a function. It is written as the guide to failures shows. */
+function handlersOf(world: World, process: Process) {
   const { clock, settings } = world;
 
   async function callService(
@@ -38,6 +37,7 @@ export function handlerFunction(
     signal: AbortSignal,
   ): Promise<void> {
     const fault = world.faultOf(message.type);
+    world.emit('answered', message.type, process);
     if (fault?.how === 'throttles' || asked === 'always throttled') throw new Throttled(HOLD_SECONDS);
     if (fault) world.emit('hindered', message, 'inbox', fault);
     const hangs = fault ? fault.how === 'hangs' : asked === 'stalls';
@@ -61,7 +61,26 @@ export function handlerFunction(
     await clock.sleep(clock.between(0.5, 1) * (handlerMs(message, settings) - 20), signal);
   }
 
-  const handle: HandlerOf<unknown, SimulatedTx> = async ({ id, attempt }, { tx, signal }) => {
+  /** Each attempt adds a new message, so one that outlives a rollback shows. */
+  async function followUp(
+    cause: Message,
+    { tx, outbox, inbox }: HandlerContextOf<SimulatedTx>,
+  ): Promise<void> {
+    const { followUp, destination, key } = cause;
+    if (!followUp) return;
+    if ('cancels' in followUp) {
+      if ((await outbox.cancel(followUp.cancels.id)) !== 'cancelled') return;
+      return await tx.write(() => Object.assign(followUp.cancels, { cancelled: true }));
+    }
+    const [next] = newMessages(world, { to: destination, type: followUp.type, keys: key ? 1 : 0 }) as [
+      Message,
+    ];
+    await (followUp.box === 'outbox' ? outbox.add(forOutbox(next)) : inbox.add(forInbox(next, settings)));
+    await tx.write(() => noteCommit(world, next, followUp.box));
+  }
+
+  const handle: HandlerOf<unknown, SimulatedTx> = async ({ id, attempt }, context) => {
+    const { tx, signal } = context;
     if (process.killed) throw new Error('The process was killed');
     const run = { message: world.message(id), process, signal };
     const stopped = () => world.emit('stopped', run);
@@ -69,6 +88,7 @@ export function handlerFunction(
     world.emit('started', run);
     signal.addEventListener('abort', stopped);
     try {
+      await followUp(run.message, context);
       await work(run.message, attempt, signal);
     } finally {
       signal.removeEventListener('abort', stopped);
@@ -82,6 +102,31 @@ export function handlerFunction(
     await tx.write(() => world.emit('committed', world.message(id), 'onFailed'));
   };
 
+  /** Takes the messages of one call, which is one message unless the handler is batched. */
+  async function handleAll(
+    messages: readonly Handled[],
+    context: HandlerContextOf<SimulatedTx>,
+  ): Promise<void> {
+    if (!process.killed) for (const { id } of messages) world.emit('called', world.message(id));
+    for (const [place, message] of messages.entries()) {
+      if (place > 0) context.signal.throwIfAborted();
+      await handle(message, context);
+    }
+  }
+
+  const handleOne: HandlerOf<unknown, SimulatedTx> = (message, context) => handleAll([message], context);
+  return { handleOne, handleAll, onFailed };
+}
+
+/** An `inboxHandler` or an `inboxBatchHandler` for these types. */
+export function handlerFunction(
+  world: World,
+  process: Process,
+  types: readonly string[],
+  functionSettings: FunctionSettings,
+): InboxHandlerFunction {
+  const { settings } = world;
+  const { handleOne: handle, handleAll, onFailed } = handlersOf(world, process);
   const options = {
     settings: functionSettings,
     parallelism: settings.handlerParallelism,
@@ -97,10 +142,17 @@ export function handlerFunction(
       options,
     );
   const batching = { messageType: 'mailed', batchSize: settings.mailBatch, onLeaseLost: 'retry' };
-  return inboxBatchHandlerFor(engine)({ ...options, ...batching }, async (messages, context) => {
-    for (const message of messages) {
-      context.signal.throwIfAborted();
-      await handle(message, context);
-    }
-  });
+  return inboxBatchHandlerFor(engine)(
+    { ...options, ...batching, rate: rateOf(settings, 'mailed') },
+    handleAll,
+  );
+}
+
+export function consumerFunction(
+  world: World,
+  process: Process,
+  settings: FunctionSettings,
+): SqsConsumerFunction {
+  const options = { settings, consumer: 'billing', parallelism: world.settings.handlerParallelism };
+  return sqsConsumerFor(simulatedEngine(world, process))(options, handlersOf(world, process).handleOne);
 }

@@ -7,14 +7,25 @@ import { RESERVE_MS } from '../../shared/inbox/worker/limits/allowance.ts';
 import { STEP_ASIDE_SECONDS } from '../../shared/inbox/worker/limits/throttle.ts';
 import { relayDefaults } from '../../shared/outbox/relay-options.ts';
 import { HOLD_SECONDS, handlerMs } from './application.ts';
-import { handlerOf, RESTART_MS } from './deployment.ts';
+import { RESTART_MS, WAKE_CALL_MS } from './deployment.ts';
 import { COLD_START_MS } from './lambda.ts';
-import { handlerTimeouts, isBatched, POLL_SECONDS, RETRY, rateOf, type Settings } from './settings.ts';
+import {
+  handlerOf,
+  handlerTimeouts,
+  isBatched,
+  POLL_SECONDS,
+  RETRY,
+  rateOf,
+  type Settings,
+} from './settings.ts';
 import type { Message } from './world.ts';
 
 /** A trailing wake, its rounding to whole seconds, and a cold start; or a host's restart and poll. */
 const startMs = ({ platform }: Settings) =>
   platform === 'lambda' ? 2_000 + COLD_START_MS : RESTART_MS + POLL_SECONDS * 1000;
+
+/** From a commit to its wake's arrival: the commit's reply, the wait of a trailing wake, and the call that sends it. */
+export const wakeMs = ({ databaseMs }: Settings) => databaseMs + 1_000 + WAKE_CALL_MS;
 
 /** Wakes that make no progress slow down to this. */
 const CALM_MS = 5_000;
@@ -66,10 +77,8 @@ export function handleMs(settings: Settings, { type }: Message, all: readonly Me
   const count = (...kinds: Message['inHandler'][]) =>
     beside.filter(({ inHandler }) => kinds.includes(inHandler)).length;
   const attempts = settings.maxRetries + 2;
-  // A message runs again in each half of a batch that fails, or once more after its batch has run out of time.
-  const halvings = isBatched(settings, type) ? Math.ceil(Math.log2(settings.mailBatch)) + 1 : 0;
   const workMs = beside.reduce((sum, other) => {
-    const runs = (other.inHandler === 'passes' ? 1 : attempts) + halvings;
+    const runs = (other.inHandler === 'passes' ? 1 : attempts) + halvingsOf(settings, type);
     return sum + runs * (handlerMs(other, settings) + 12 * settings.databaseMs);
   }, 0);
   // Poison can look like an outage. Probes take the newest, a middle and the oldest message in turn.
@@ -84,14 +93,30 @@ export function handleMs(settings: Settings, { type }: Message, all: readonly Me
   );
 }
 
-/** Every attempt of the type takes a start. A window can end with a wake, and follow a dead worker's reservation. */
+/** A message runs again in each half of a batch that fails, or once more after its batch has run out of time. */
+function halvingsOf(settings: Settings, type: string): number {
+  return isBatched(settings, type) ? Math.ceil(Math.log2(settings.mailBatch)) + 1 : 0;
+}
+
+/**
+ * Every attempt of the type takes a start, and a dead worker takes one for each message that it had claimed. While all of
+ * those fit into one window, only a reservation can hold up a message.
+ */
 function rateMs(settings: Settings, type: string, beside: readonly Message[]): number {
   const rate = rateOf(settings, type);
   if (!rate) return 0;
-  const starts = beside
-    .filter((other) => other.type === type)
-    .reduce((sum, { inHandler }) => sum + (inHandler === 'passes' ? 1 : 2 * (settings.maxRetries + 3)), 0);
-  return RESERVE_MS + Math.ceil(starts / rate.max + 1) * (rate.perSeconds * 1000 + startMs(settings));
+  const sum = (of: (message: Message) => number) =>
+    (1 + halvingsOf(settings, type)) *
+    beside.reduce((sum, other) => sum + (other.type === type ? of(other) : 0), 0);
+  if (sum(({ claims }) => claims + 1) <= rate.max) return RESERVE_MS + startMs(settings);
+  const starts = sum(({ inHandler }) => (inHandler === 'passes' ? 1 : 2 * (settings.maxRetries + 3)));
+  return RESERVE_MS + Math.ceil(starts / rate.max + 1) * windowMs(settings, type);
+}
+
+/** A rate's window can end with a wake. */
+function windowMs(settings: Settings, type: string): number {
+  const rate = rateOf(settings, type);
+  return rate ? rate.perSeconds * 1000 + startMs(settings) : 0;
 }
 
 /** Messages that are always throttled hold their type in turn, until each steps aside for longer than a round of them. */
@@ -99,7 +124,8 @@ function holdsMs(settings: Settings, type: string, beside: readonly Message[]): 
   const always = beside.filter(
     (other) => other.type === type && other.inHandler === 'always throttled',
   ).length;
-  const roundMs = always * (HOLD_SECONDS * 1000 + startMs(settings) + CALM_MS + rateMs(settings, type, []));
+  const startFreeMs = rateOf(settings, type) ? RESERVE_MS + windowMs(settings, type) : 0;
+  const roundMs = always * (HOLD_SECONDS * 1000 + startMs(settings) + CALM_MS + startFreeMs);
   return roundMs * (2 + roundMs / (STEP_ASIDE_SECONDS * 1000));
 }
 

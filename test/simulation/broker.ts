@@ -31,14 +31,15 @@ export function publisherTo(
   world: World,
   process: Process,
   destination: Destination,
-  enqueue: (record: SqsRecord) => void,
+  enqueue: (record: SqsRecord, message: Message) => void,
 ): BatchPublisher {
   async function serve(entries: readonly SqsEnvelope[], messages: readonly Message[]) {
     const fault = world.faultOf(destination);
     const poison = messages.find(({ atBroker }) => atBroker === 'hangs' || CALL_ERRORS[atBroker]);
     const how = fault?.how ?? poison?.atBroker;
     world.log(`sends ${messages.map(({ name }) => name)} to ${destination}: ${how ?? 'answered'}`, process);
-    if (how) for (const message of messages) world.emit('hindered', message, 'outbox', fault ?? 'neighbour');
+    if (fault) for (const message of messages) world.emit('hindered', message, 'outbox', fault);
+    world.emit('answered', destination, process);
     if (how === 'hangs' || (how === 'loses replies' && poison)) return await new Promise<never>(() => {});
     if (CALL_ERRORS[how ?? '']) throw CALL_ERRORS[how ?? ''];
     const results = messages.map((message, index) => {
@@ -46,7 +47,7 @@ export function publisherTo(
       if (!error) {
         world.emit('accepted', message);
         message.delivered = true;
-        enqueue(recordOf(entries[index] as SqsEnvelope, destination));
+        enqueue(recordOf(entries[index] as SqsEnvelope, destination), message);
       }
       return { Id: String(index), ...error };
     });

@@ -1,13 +1,19 @@
 import { DatabaseUnavailable } from '../../shared/core/errors.ts';
+import type { SqlExecutor } from '../../shared/core/executor.ts';
 import { methodsOf } from '../../shared/core/methods.ts';
 import { within } from '../../shared/core/time-limit.ts';
+import { Claimer } from '../../shared/inbox/store/claim.ts';
 import type { FullInboxStore } from '../../shared/inbox/store/store.ts';
 import type { Engine, EngineConnections } from '../../shared/lambda/runtime/engine.ts';
+import type { CancelResult, OutboxRow } from '../../shared/message/message.ts';
+import type { ProducerStore } from '../../shared/outbox/producer.ts';
 import { MemoryInboxStore } from '../../shared/store-suite/memory/inbox-store.ts';
+import { outboxHarness } from '../../shared/store-suite/memory/outbox-harness.ts';
 import { MemoryOutboxStore } from '../../shared/store-suite/memory/outbox-store.ts';
 import type { MemoryTransaction } from '../../shared/store-suite/memory/transaction.ts';
 import { Nesting } from '../../shared/transaction/nesting.ts';
 import type { Transaction, TransactionLimits } from '../../shared/transaction/transaction.ts';
+import { claimStatements } from './claims.ts';
 import type { Process } from './clock.ts';
 import type { World } from './world.ts';
 
@@ -23,7 +29,28 @@ export const DATABASE_FAULTS = ['down', 'loses replies', 'replies late'] as cons
 const QUERY_MS = 30_000;
 const LATE_MS = 12_000;
 
-const unused = () => Promise.reject(new Error('Simulated handlers add no messages and nest no transactions'));
+const unused = () => Promise.reject(new Error('Simulated handlers nest no transactions'));
+
+/** A handler's `outbox` reaches its transaction only through an executor, so its two statements are words here. */
+const producer: ProducerStore<SqlExecutor> = {
+  insert: async (executor, rows) =>
+    new Set((await executor.query('add', [...rows])).rows.map(({ id }) => String(id))),
+  cancel: async (executor, id) => (await executor.query('cancel', [id])).rows[0]?.['result'] as CancelResult,
+};
+
+/** The server's side of those statements. What they write commits with the handler's transaction. */
+async function produce(world: World, transaction: MemoryTransaction, text: string, values: unknown[]) {
+  const harness = outboxHarness(world.outbox);
+  const writing = await harness.begin();
+  transaction.use(() => void writing.commit());
+  void transaction.ended.promise.then(async () => {
+    if (transaction.state !== 'committed') await writing.rollback();
+  });
+  if (text === 'cancel') return { rows: [{ result: await harness.cancel?.(writing, String(values[0])) }] };
+  return {
+    rows: (await writing.add(values as OutboxRow[])).flatMap(({ id, added }) => (added ? { id } : [])),
+  };
+}
 
 /** One process's way to the in-memory stores. Every method of a store becomes a call over the network. */
 export function simulatedEngine(world: World, process: Process): Engine<SimulatedTx> {
@@ -43,6 +70,7 @@ export function simulatedEngine(world: World, process: Process): Engine<Simulate
       if (how === 'down') throw new DatabaseUnavailable('The connection was refused');
       const result = await run();
       world.emit('stored', { method, args, result, process });
+      world.emit('answered', method, process);
       if (strikes && how === 'loses replies') throw new DatabaseUnavailable('The connection broke');
       if (strikes) await clock.sleep(clock.between(0, LATE_MS));
       return result;
@@ -50,10 +78,10 @@ export function simulatedEngine(world: World, process: Process): Engine<Simulate
     return within(QUERY_MS, () => world.call(process, settings.databaseMs, serve));
   }
 
-  /** The server ends a transaction whose client is silent. Until then, a marked row stays locked. */
-  function onServer(argument: unknown): unknown {
+  /** The server ends a transaction whose client is silent. Until then, a marked row or a receipt stays locked. */
+  function onServer(argument: unknown, method: string): unknown {
     const session = sessions.get(Object(argument));
-    if (session) clock.outside(session.idleMs, session.transaction.rollback);
+    if (session && method !== 'add') clock.outside(session.idleMs, session.transaction.rollback);
     return session?.transaction ?? argument;
   }
 
@@ -62,7 +90,8 @@ export function simulatedEngine(world: World, process: Process): Engine<Simulate
     return Object.fromEntries(
       methods.map(([name, method]) => [
         name,
-        (...args: unknown[]) => call(`${box}.${name}`, args, () => method(...args.map(onServer))),
+        (...args: unknown[]) =>
+          call(`${box}.${name}`, args, () => method(...args.map((each) => onServer(each, name)))),
       ]),
     ) as Store;
   }
@@ -73,7 +102,9 @@ export function simulatedEngine(world: World, process: Process): Engine<Simulate
     const destroy = async () => void clock.outside(settings.databaseMs, transaction.destroy);
     const client: Transaction<SimulatedTx> = {
       tx: { write: (effect) => call('write', [], async () => transaction.use(effect)) },
-      executor: transaction.executor,
+      executor: {
+        query: (text, values) => call(`outbox.${text}`, [], () => produce(world, transaction, text, values)),
+      },
       commit: () => call('commit', [], () => transaction.commit()).finally(destroy),
       rollback: () => call('rollback', [], transaction.rollback).catch(destroy),
       destroy,
@@ -82,14 +113,21 @@ export function simulatedEngine(world: World, process: Process): Engine<Simulate
     return client;
   }
 
+  const statements = claimStatements(world, process, call);
+  const claimers = new Map<string, Claimer>();
   const connections: EngineConnections<SimulatedTx> = {
     outbox: remote('outbox', new MemoryOutboxStore(world.outbox)),
     inbox: {
       ...(remote('inbox', inbox) as unknown as FullInboxStore<SimulatedTx>),
+      claim(request) {
+        const claimer = claimers.get(request.messageType) ?? new Claimer(statements);
+        claimers.set(request.messageType, claimer);
+        return claimer.claim(request);
+      },
       begin,
       reachable: () => call('reachable', [], async () => true).catch(() => false),
     },
-    producer: { insert: unused },
+    producer,
     begin,
     check: () => call('check', [], async () => {}),
     recordCycle: () => call('recordCycle', [], async () => {}),

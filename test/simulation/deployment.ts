@@ -1,44 +1,51 @@
 import { silent, type Telemetry } from '../../shared/core/telemetry.ts';
 import type { Host } from '../../shared/host/host.ts';
 import { startHandlersIn } from '../../shared/host/start.ts';
+import type { DelayedRecord } from '../../shared/inbox/sqs/consume.ts';
 import { Quiet } from '../../shared/inbox/worker/quiet.ts';
 import type { InboxHandlerFunction } from '../../shared/lambda/functions/inbox-handler.ts';
 import { ingestFor } from '../../shared/lambda/functions/ingest.ts';
 import { relayFor } from '../../shared/lambda/functions/relay.ts';
 import { HARNESS } from '../../shared/lambda/runtime/harness.ts';
 import { type Settings as FunctionSettings, readSettings } from '../../shared/lambda/settings/environment.ts';
+import type { SqsRecord } from '../../shared/message/envelope/record.ts';
 import { replaceWaker } from '../../shared/publish/wake.ts';
-import { createWaker, type Waker } from '../../shared/publish/waker.ts';
-import { handlerFunction } from './application.ts';
+import { createWaker, readWake, type Waker } from '../../shared/publish/waker.ts';
+import { consumerFunction, handlerFunction } from './application.ts';
 import { publisherTo } from './broker.ts';
 import { Process, runIn } from './clock.ts';
 import { simulatedEngine } from './database.ts';
-import { type Entry, type Instance, LambdaFunction, Queue } from './lambda.ts';
-import { DESTINATIONS, HANDLERS, POLL_SECONDS, RELAY_TIMEOUT_SECONDS, RETRY } from './settings.ts';
-import type { World } from './world.ts';
+import { type Entry, LambdaFunction } from './lambda.ts';
+import { Queue } from './queue.ts';
+import {
+  CONSUMED,
+  DESTINATIONS,
+  HANDLERS,
+  handlerOf,
+  POLL_SECONDS,
+  RELAY_TIMEOUT_SECONDS,
+  RETRY,
+} from './settings.ts';
+import type { Message, World } from './world.ts';
 
 /** The functions that wakes and sweeps start, or that hosts run. */
 export const WORKERS = ['relay', 'orders', 'mail'] as const;
-export const ROLES = [...WORKERS, 'ingest'] as const;
+export const ROLES = [...WORKERS, 'ingest', 'consumer'] as const;
 type Role = (typeof ROLES)[number];
 
 export const RESTART_MS = 5_000;
+export const WAKE_CALL_MS = 10;
 const INGEST_TIMEOUT_SECONDS = 10;
 
 const baseSettings = readSettings({ RELAYBOX_DATABASE_URL: 'postgres://simulated/simulated' });
-
-/** The function that handles a type. */
-export function handlerOf(type: string): 'orders' | 'mail' {
-  return type === 'mailed' ? 'mail' : 'orders';
-}
 
 /** Relaybox's real functions, on simulated Lambda, on hosts, or on both. */
 export class Deployment {
   readonly functions: LambdaFunction[] = [];
   readonly #world: World;
-  /** By destination, and by worker for the wakes. */
+  /** The wakes by worker, and the messages by reader and destination. */
   readonly #queues = new Map<string, Queue>();
-  readonly #hosts = new Map<Process, { readonly role: Role; readonly host: Promise<Host> }>();
+  readonly #hosts = new Map<Process, { readonly roles: readonly Role[]; readonly host: Promise<Host> }>();
   readonly #processes: Process[] = [];
   readonly #wakers = new Map<string, Waker>();
   readonly #application = new Process('application');
@@ -48,10 +55,18 @@ export class Deployment {
     this.#world = world;
     const { settings } = world;
     const ingest = this.#onLambda('ingest', INGEST_TIMEOUT_SECONDS);
-    for (const name of DESTINATIONS) this.#queues.set(name, new Queue(world, ingest, name.endsWith('.fifo')));
-    for (const role of WORKERS) {
-      if (settings.platform !== 'lambda') for (let n = 0; n < settings.hosts; n++) this.#startHost(role);
-      if (settings.platform === 'hosts') continue;
+    const consumer = this.#onLambda('consumer', settings.lambdaTimeoutSeconds);
+    for (const name of DESTINATIONS) {
+      const fifo = name.endsWith('.fifo');
+      this.#queues.set(`ingest ${name}`, new Queue(world, ingest, { fifo }));
+      this.#queues.set(`consumer ${name}`, new Queue(world, consumer, { fifo, ofConsumer: true }));
+    }
+    const hosts: Role[][] = settings.sharedHost
+      ? [['relay'], ['orders', 'mail']]
+      : WORKERS.map((role) => [role]);
+    for (let n = 0; n < settings.hosts && settings.platform !== 'lambda'; n++)
+      for (const roles of hosts) this.#startHost(roles);
+    for (const role of settings.platform === 'hosts' ? [] : WORKERS) {
       const worker = this.#onLambda(
         role,
         role === 'relay' ? RELAY_TIMEOUT_SECONDS : settings.lambdaTimeoutSeconds,
@@ -63,7 +78,7 @@ export class Deployment {
   }
 
   /** Wakes a worker, as a producer or an operator's command does. */
-  wake(role: (typeof WORKERS)[number]): void {
+  wake(role: Role): void {
     void this.#wakers.get(this.#wakeQueue(this.#application, role))?.wake();
   }
 
@@ -90,7 +105,10 @@ export class Deployment {
   }
 
   #onLambda(role: Role, timeoutSeconds: number): LambdaFunction {
-    const lambda = new LambdaFunction(this.#world, timeoutSeconds, () => this.#load(role));
+    const lambda = new LambdaFunction(this.#world, timeoutSeconds, () => {
+      const process = this.#newProcess(role);
+      return { process, entry: this.#load(role, process) };
+    });
     this.functions.push(lambda);
     return lambda;
   }
@@ -103,16 +121,17 @@ export class Deployment {
     });
   }
 
-  #startHost(role: Role): void {
+  #startHost(roles: readonly Role[]): void {
     if (this.#closed) return;
-    const { process, entry } = this.#load(role);
-    const timeoutSeconds = role === 'relay' ? RELAY_TIMEOUT_SECONDS : this.#world.settings.hostTimeoutSeconds;
+    const process = this.#newProcess(roles.join(' and '));
+    const handlers = roles.map((role) => this.#load(role, process) as InboxHandlerFunction);
+    const timeoutSeconds = roles.includes('relay')
+      ? RELAY_TIMEOUT_SECONDS
+      : this.#world.settings.hostTimeoutSeconds;
     const options = { pollSeconds: POLL_SECONDS, timeoutSeconds, stopOnSignals: false };
     // A host invokes the relay just as it does a handler.
-    const host = runIn(process, () =>
-      startHandlersIn(new Quiet(), { handlers: [entry as InboxHandlerFunction], ...options }),
-    );
-    this.#hosts.set(process, { role, host });
+    const host = runIn(process, () => startHandlersIn(new Quiet(), { handlers, ...options }));
+    this.#hosts.set(process, { roles, host });
   }
 
   #restart(process: Process): void {
@@ -120,14 +139,18 @@ export class Deployment {
     if (!running) return;
     this.#hosts.delete(process);
     void running.host.then((host) => runIn(process, host.stop));
-    this.#world.clock.outside(RESTART_MS, () => this.#startHost(running.role));
+    this.#world.clock.outside(RESTART_MS, () => this.#startHost(running.roles));
   }
 
-  #load(role: Role): Instance {
-    const world = this.#world;
-    const process = new Process(`${role} ${this.#processes.length}`);
+  #newProcess(name: string): Process {
+    const process = new Process(`${name} ${this.#processes.length}`);
     process.killed = this.#closed;
     this.#processes.push(process);
+    return process;
+  }
+
+  #load(role: Role, process: Process): Entry {
+    const world = this.#world;
     const settings = this.#settingsOf(process);
     const log = (text: string, { messageId, reason = '' }: Record<string, unknown> = {}) => {
       if (!process.killed)
@@ -135,23 +158,40 @@ export class Deployment {
     };
     const telemetry: Telemetry = { ...silent, logger: { debug: log, info: log, warn: log, error: log } };
     const entry = this.#entryOf(role, process, settings);
-    return {
-      process,
-      entry: (event, context) => entry(event, { ...context, [HARNESS]: { settings, telemetry } } as object),
+    const delay = async (records: readonly DelayedRecord[]) => {
+      for (const each of records)
+        this.#queues.get(`consumer ${each.record.eventSourceARN?.split(':').at(-1)}`)?.delay(each);
     };
+    return (event, context) =>
+      entry(event, { ...context, [HARNESS]: { settings, telemetry, delay } } as object);
   }
 
   #entryOf(role: Role, process: Process, settings: FunctionSettings): Entry {
     const world = this.#world;
+    if (role === 'consumer') return consumerFunction(world, process, settings);
     if (role !== 'relay' && role !== 'ingest')
       return handlerFunction(world, process, HANDLERS[role], settings);
     const engine = simulatedEngine(world, process);
     if (role === 'ingest') return ingestFor(engine)({ settings, maxRetries: world.settings.maxRetries });
     const publishers = DESTINATIONS.map(
       (name) =>
-        [name, publisherTo(world, process, name, (record) => this.#queues.get(name)?.send(record))] as const,
+        [
+          name,
+          publisherTo(world, process, name, (record, message) => this.#deliver(record, message)),
+        ] as const,
     );
     return relayFor(engine)({ settings, destinations: new Map(publishers) });
+  }
+
+  /** A standard queue sometimes delivers a record twice. */
+  #deliver(record: SqsRecord, message: Message): void {
+    const { type, destination } = message;
+    const queue = this.#queues.get(`${type === CONSUMED ? 'consumer' : 'ingest'} ${destination}`);
+    const twice = !destination.endsWith('.fifo') && this.#world.clock.random() < 0.05;
+    for (const messageId of twice ? [record.messageId, `${record.messageId} again`] : [record.messageId]) {
+      if (type === CONSUMED) message.copiesQueued += 1;
+      queue?.send({ ...record, messageId });
+    }
   }
 
   #settingsOf(process: Process): FunctionSettings {
@@ -182,7 +222,7 @@ export class Deployment {
     const url = `${process.name} to ${role}`;
     if (this.#wakers.has(url)) return url;
     const send = (body: string, delaySeconds: number) =>
-      world.call(process, 10, async () => {
+      world.call(process, WAKE_CALL_MS, async () => {
         const queue = this.#queues.get(role);
         if (!queue) return;
         const lost = world.faultOf('wakes') !== undefined;
@@ -191,8 +231,10 @@ export class Deployment {
           process,
         );
         world.emit('woke', role);
-        if (lost) world.disturb(delaySeconds * 1000, { losesWakes: true });
-        else queue.send({ messageId: `wake-${Math.random()}`, body }, delaySeconds * 1000);
+        if (lost) return world.disturb(delaySeconds * 1000, { losesWakes: true });
+        queue.send({ messageId: `wake-${Math.random()}`, body }, delaySeconds * 1000);
+        if (readWake(body)?.dueAt === undefined)
+          world.clock.outside(delaySeconds * 1000, () => world.emit('wake arrived', role));
       });
     this.#wakers.set(url, createWaker(send));
     replaceWaker(url, this.#wakers.get(url));

@@ -1,6 +1,4 @@
-import type { SqsBatchResponse } from '../../shared/inbox/sqs/records.ts';
 import type { InvocationContext } from '../../shared/lambda/runtime/invocation.ts';
-import type { SqsRecord } from '../../shared/message/envelope/record.ts';
 import { type Process, runIn } from './clock.ts';
 import type { World } from './world.ts';
 
@@ -19,7 +17,7 @@ export class LambdaFunction {
   readonly timeoutMs: number;
   readonly #world: World;
   readonly #start: () => Instance;
-  readonly #idle: Instance[] = [];
+  readonly #idle: { readonly instance: Instance; readonly until: number }[] = [];
 
   constructor(world: World, timeoutSeconds: number, start: () => Instance) {
     this.#world = world;
@@ -36,7 +34,8 @@ export class LambdaFunction {
   async invoke(event: unknown): Promise<unknown> {
     const world = this.#world;
     const { clock } = world;
-    const warm = this.#idle.pop();
+    const idle = this.#idle.pop();
+    const warm = idle && idle.until > clock.now ? idle.instance : undefined;
     if (!warm) await clock.sleep(clock.between(100, COLD_START_MS));
     const instance = warm ?? this.#start();
     const { process, entry } = instance;
@@ -56,57 +55,10 @@ export class LambdaFunction {
       })
       .then((response) => {
         timeout.run = undefined;
-        if (!process.killed && clock.now <= end) this.#idle.push(instance);
+        const until = clock.now + world.settings.idleSeconds * 1000;
+        if (!process.killed && clock.now <= end) this.#idle.push({ instance, until });
         resolve(process.killed ? undefined : response);
       });
     return await promise;
-  }
-}
-
-/** An SQS queue that triggers a function. A FIFO queue has one batch under way, and a standard queue two, in any order. */
-export class Queue {
-  readonly #world: World;
-  readonly #consumer: LambdaFunction;
-  readonly #fifo: boolean;
-  readonly #visible: SqsRecord[] = [];
-  #pollers = 0;
-
-  constructor(world: World, consumer: LambdaFunction, fifo = false) {
-    this.#world = world;
-    this.#consumer = consumer;
-    this.#fifo = fifo;
-  }
-
-  send(record: SqsRecord, delayMs = 0): void {
-    this.#world.clock.outside(delayMs, () => {
-      this.#visible.push(record);
-      if (this.#pollers < (this.#fifo ? 1 : 2)) void this.#poll();
-    });
-  }
-
-  async #poll(): Promise<void> {
-    const { clock } = this.#world;
-    this.#pollers += 1;
-    while (this.#visible.length > 0) {
-      await clock.sleep(clock.between(1, 50));
-      const from = this.#fifo ? 0 : Math.floor(clock.between(0, Math.max(0, this.#visible.length - 10)));
-      const Records = this.#visible.splice(from, 10);
-      if (Records.length === 0) break;
-      const response = (await this.#consumer.invoke({ Records })) as SqsBatchResponse | undefined;
-      const failed = response?.batchItemFailures.map(({ itemIdentifier }) => itemIdentifier);
-      const again = Records.filter(({ messageId }) => failed?.includes(messageId) ?? true);
-      if (again.length > 0) await this.#redeliver(again);
-    }
-    this.#pollers -= 1;
-  }
-
-  async #redeliver(records: readonly SqsRecord[]): Promise<void> {
-    const visibilityMs = 6 * this.#consumer.timeoutMs;
-    this.#world.disturb(visibilityMs);
-    if (!this.#fifo) for (const record of records) this.send(record, visibilityMs);
-    else {
-      await this.#world.clock.sleep(visibilityMs);
-      this.#visible.unshift(...records);
-    }
   }
 }

@@ -1,19 +1,31 @@
 import fc from 'fast-check';
 
-/** The outbox's destinations: a standard queue and a FIFO queue. Both lead to the inbox. */
+/** The outbox's destinations: a standard queue and a FIFO queue. Both lead to the inbox and to the consumer. */
 export const DESTINATIONS = ['events', 'orders.fifo'] as const;
 export type Destination = (typeof DESTINATIONS)[number];
 
 /** The handler functions, each with its message types. Each type calls a service of its own. */
 export const HANDLERS = { orders: ['placed', 'paid'], mail: ['mailed'] } as const;
 export const TYPES = Object.values(HANDLERS).flat();
-export type MessageType = (typeof TYPES)[number];
+/** The type that skips the inbox: an `sqsConsumer` takes it straight from its queues. */
+export const CONSUMED = 'billed';
+export type MessageType = (typeof TYPES)[number] | typeof CONSUMED;
+
+/** The function that handles a type. */
+export function handlerOf(type: string): 'orders' | 'mail' | 'consumer' {
+  if (type === CONSUMED) return 'consumer';
+  return type === 'mailed' ? 'mail' : 'orders';
+}
 
 /** The values that a seed chooses from. A failure shrinks towards the first, which a history leaves out. */
 const CHOICES = {
   platform: ['lambda', 'hosts', 'both'],
   hosts: [1, 2],
+  /** A host runs both handler functions, in one process. */
+  sharedHost: [false, true],
   sweepSeconds: [60, 3600],
+  /** Lambda ends an instance that has been idle for this long, and with it all that the instance remembers. */
+  idleSeconds: [7200, 10],
   lambdaTimeoutSeconds: [30, 6],
   hostTimeoutSeconds: [60, 300],
   messageLeaseSeconds: [120, 4],
@@ -27,8 +39,9 @@ const CHOICES = {
   onFailedKey: ['block', 'skip'],
   onLeaseLost: ['retry', 'retry', 'fail'],
   hasOnFailed: [false, true],
-  /** Of the type `placed`. */
-  rate: ['none', 'none', '14 a second', '5 in 20 s'],
+  /** Of the type `limited`. */
+  rate: ['none', 'none', 'none', '14 a second', '5 in 20 s', '100 in 10 min'],
+  limited: ['placed', 'mailed'],
   /** The longest that a request or a reply is on its way. */
   databaseMs: [2, 20],
   brokerMs: [10, 200],
@@ -50,10 +63,12 @@ const RATES = {
   none: undefined,
   '14 a second': { max: 14, perSeconds: 1 },
   '5 in 20 s': { max: 5, perSeconds: 20 },
+  '100 in 10 min': { max: 100, perSeconds: 600 },
 };
 
-/** One type has a rate, and shares its function with a type that has none. */
-export const rateOf = ({ rate }: Settings, type: string) => (type === 'placed' ? RATES[rate] : undefined);
+/** One type has a rate. It either shares its function with a type that has none, or may be batched. */
+export const rateOf = ({ rate, limited }: Settings, type: string) =>
+  type === limited ? RATES[rate] : undefined;
 
 /** The same in every run. */
 export const RETRY = { firstSeconds: 2, factor: 2, maxSeconds: 8 };

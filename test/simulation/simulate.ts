@@ -5,11 +5,13 @@ import { Clock } from './clock.ts';
 import { Deployment } from './deployment.ts';
 import { discard } from './operator.ts';
 import { attempts } from './oracles/attempts.ts';
+import { consumer } from './oracles/consumer.ts';
 import { limits } from './oracles/limits.ts';
 import { conservation, fencedHandlers, fencedSends, order } from './oracles/safety.ts';
 import { progress, unfinished } from './oracles/time.ts';
-import { anySettings, defaultSettings, type Settings } from './settings.ts';
-import { anySteps, STEPS, type Step } from './steps.ts';
+import { wakes } from './oracles/wakes.ts';
+import { anySettings, defaultSettings, handlerOf, type Settings } from './settings.ts';
+import { anySteps, fewSteps, STEPS, type Step } from './steps.ts';
 import { type Violation, World } from './world.ts';
 
 /** All that decides a run. It is plain data, so a history can keep it. */
@@ -20,11 +22,17 @@ export interface Scenario {
   readonly steps: readonly Step[];
 }
 
-export const anyScenario: fc.Arbitrary<Scenario> = fc.record({
-  steps: anySteps,
-  settings: anySettings,
-  chance: fc.noShrink(fc.nat(999_999)),
-});
+const chance = fc.noShrink(fc.nat(999_999));
+
+/** Only wakes keep such a deployment going, and each of them finds a new instance. */
+const quietSettings = anySettings.map(
+  (settings): Partial<Settings> => ({ ...settings, platform: 'lambda', sweepSeconds: 3600, idleSeconds: 10 }),
+);
+
+export const anyScenario: fc.Arbitrary<Scenario> = fc.oneof(
+  { weight: 3, arbitrary: fc.record({ steps: anySteps, settings: anySettings, chance }) },
+  { weight: 1, arbitrary: fc.record({ steps: fewSteps, settings: quietSettings, chance }) },
+);
 
 export interface Result {
   readonly violations: readonly Violation[];
@@ -46,11 +54,17 @@ export async function simulate(scenario: Scenario): Promise<Result> {
   using clock = new Clock(scenario.chance);
   const world = new World(clock, { ...defaultSettings, ...scenario.settings });
   world.on('stored', ({ method }) => {
-    if (method === 'inbox.ingest')
-      for (const row of world.inbox.rows) world.message(row.row.externalMessageId).received = row;
+    if (method !== 'inbox.ingest') return;
+    for (const row of world.inbox.rows) {
+      const message = world.message(row.row.externalMessageId);
+      if (message.received) continue;
+      message.received = row;
+      world.emit('added', handlerOf(message.type), message);
+    }
   });
+  world.on('leased', (message) => message.claims++);
   const atTheEnd = conservation(world);
-  for (const oracle of [fencedSends, fencedHandlers, order, attempts, limits]) oracle(world);
+  for (const oracle of [fencedSends, fencedHandlers, order, attempts, limits, consumer, wakes]) oracle(world);
   for (const box of ['outbox', 'inbox'] as const) progress(world, box);
   using deployment = new Deployment(world);
 

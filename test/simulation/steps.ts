@@ -6,10 +6,10 @@ import { change } from '../../shared/store-suite/memory/record.ts';
 import { SERVICE_FAULTS } from './application.ts';
 import { BROKER_FAULTS } from './broker.ts';
 import { DATABASE_FAULTS } from './database.ts';
-import { type Deployment, handlerOf, ROLES } from './deployment.ts';
+import { type Deployment, ROLES } from './deployment.ts';
 import { discard, pause, requeue } from './operator.ts';
-import { receiveWebhook, scheduleAndCancel, send } from './producer.ts';
-import { DESTINATIONS, TYPES } from './settings.ts';
+import { cancelInHandler, receiveWebhook, scheduleAndCancel, send } from './producer.ts';
+import { CONSUMED, DESTINATIONS, handlerOf, TYPES } from './settings.ts';
 import { AT_BROKER, IN_HANDLER, type World } from './world.ts';
 
 interface StepKind<Fields> {
@@ -25,9 +25,14 @@ const kind = <Fields>(definition: StepKind<Fields>) => definition;
 /** Shrinks towards the first value. */
 const oneOf = <const T>(...values: readonly T[]) => fc.constantFrom<T>(...values);
 const seconds = oneOf(1, 5, 20, 200);
-const [to, type, keys] = [oneOf(...DESTINATIONS), oneOf(...TYPES), oneOf(0, 0, 1, 3)];
+const [to, type, keys] = [oneOf(...DESTINATIONS), oneOf(...TYPES, CONSUMED), oneOf(0, 0, 1, 3)];
+const inboxType = oneOf(...TYPES);
+/** How a handler goes on after it has used its boxes. */
+const afterwards = oneOf('passes', 'passes', 'slow', 'throws', 'hangs', 'crashes');
 const ending = oneOf('commits', 'commits late', 'rolls back');
 const trap = { role: oneOf(...ROLES), afterCalls: fc.nat(12) };
+/** A few messages, some of them poison, and an outage that starts between two of their calls. */
+const amid = { keys: oneOf(0, 3, 12), count: oneOf(2, 3, 6, 12, 30), seconds };
 
 export const STEPS = {
   send: kind({
@@ -56,9 +61,28 @@ export const STEPS = {
     fields: { to, type, ending },
     run: (fields, world, deployment) => scheduleAndCancel(world, deployment, fields),
   }),
+  'send what makes a handler cancel': kind({
+    weight: 1,
+    fields: { to, type, inHandler: afterwards },
+    run: (fields, world, deployment) => cancelInHandler(world, deployment, fields),
+  }),
+  'send what a handler passes on': kind({
+    weight: 3,
+    fields: {
+      to,
+      type,
+      keys,
+      count: oneOf(1, 3, 12),
+      inHandler: afterwards,
+      box: oneOf('outbox', 'inbox'),
+      next: inboxType,
+    },
+    run: ({ box, next, ...sending }, world, deployment) =>
+      send(world, deployment, { ...sending, mixed: true, followUp: { box, type: next } }),
+  }),
   'receive a webhook': kind({
     weight: 2,
-    fields: { type, keys, ending },
+    fields: { type: inboxType, keys, ending },
     run: (fields, world, deployment) => receiveWebhook(world, deployment, fields),
   }),
   'send steadily': kind({
@@ -80,6 +104,14 @@ export const STEPS = {
     weight: 4,
     fields: { to, type, keys, count: oneOf(1, 1, 2, 6), inHandler: oneOf(...IN_HANDLER.slice(1)) },
     run: (fields, world, deployment) => send(world, deployment, fields),
+  }),
+  'send a crash beside slow work': kind({
+    weight: 1,
+    fields: { type, beside: inboxType },
+    async run({ type, beside }, world, deployment) {
+      await send(world, deployment, { type: beside, inHandler: 'slow' });
+      await send(world, deployment, { type, inHandler: 'crashes' });
+    },
   }),
   'broker outage': kind({
     weight: 2,
@@ -106,6 +138,36 @@ export const STEPS = {
       const { type } = sending;
       world.trap(handlerOf(type), afterCalls, () => world.startFault(type, how, seconds));
       return send(world, deployment, { ...sending, count: 40 });
+    },
+  }),
+  'broker outage amid poison': kind({
+    weight: 4,
+    fields: {
+      to,
+      ...amid,
+      afterAnswers: fc.integer({ min: 1, max: 7 }),
+      how: oneOf(...BROKER_FAULTS),
+      atBroker: oneOf('fails its call', 'hangs', 'denied'),
+    },
+    run({ how, seconds, afterAnswers, ...sending }, world, deployment) {
+      world.afterAnswers(sending.to, afterAnswers, () => world.startFault(sending.to, how, seconds));
+      return send(world, deployment, { ...sending, mixed: true });
+    },
+  }),
+  'service outage amid poison': kind({
+    weight: 4,
+    fields: {
+      type,
+      ...amid,
+      afterAnswers: oneOf(0, 0, 1, 2, 3, 5, 8),
+      how: oneOf(...SERVICE_FAULTS),
+      inHandler: oneOf('unavailable', 'unavailable', 'stalls'),
+    },
+    run({ how, seconds, afterAnswers, ...sending }, world, deployment) {
+      const start = () => world.startFault(sending.type, how, seconds);
+      if (afterAnswers === 0) start();
+      else world.afterAnswers(sending.type, afterAnswers, start);
+      return send(world, deployment, { ...sending, mixed: true });
     },
   }),
   'database fault': kind({
@@ -135,6 +197,14 @@ export const STEPS = {
     weight: 1,
     fields: trap,
     run: ({ role, afterCalls }, world) => world.trap(role, afterCalls, (process) => world.kill(process)),
+  }),
+  'kill while a rate is reserved': kind({
+    weight: 2,
+    fields: { keys, count: oneOf(1, 3, 12), afterSwaps: oneOf(1, 1, 2, 3) },
+    run({ afterSwaps, ...sending }, world, deployment) {
+      world.afterAnswers('inbox.swapStarts', afterSwaps, (process) => world.kill(process));
+      return send(world, deployment, { ...sending, type: world.settings.limited });
+    },
   }),
   freeze: kind({
     weight: 2,
@@ -174,19 +244,36 @@ export interface Step {
   readonly afterMs: number;
 }
 
-function anyOf(kinds: readonly Step['step'][]): fc.Arbitrary<Step[]> {
+function anyOf(kinds: readonly Step['step'][], maxLength = 16): fc.Arbitrary<Step[]> {
   const afterMs = oneOf(0, 0, 30, 300, 1_500, 8_000, 70_000);
   const steps = kinds.map((name) => ({
     weight: STEPS[name].weight,
     arbitrary: fc.record({ step: fc.constant(name), afterMs, ...STEPS[name].fields }),
   }));
-  return fc.array(fc.oneof(...steps), { minLength: 1, maxLength: 16, size: 'max' });
+  return fc.array(fc.oneof(...steps), { minLength: 1, maxLength, size: 'max' });
 }
 
 const KINDS = Object.keys(STEPS) as Step['step'][];
 
-/** A fault excuses minutes of waiting, which would hide a missing wake. So a third of the scenarios have only traffic. */
+/** Moves all steps to one destination and one type, where they meet. */
+function inOneLane([steps, to, type]: [Step[], string, string]): Step[] {
+  return steps.map((step) => ({ ...step, ...('to' in step && { to }), ...('type' in step && { type }) }));
+}
+
+/** A fault excuses minutes of waiting, which would hide a missing wake. So a third of these have only traffic. */
 export const anySteps = fc.oneof(
   { weight: 2, arbitrary: anyOf(KINDS) },
   { weight: 1, arbitrary: anyOf(KINDS.filter((name) => name.startsWith('send'))) },
 );
+
+/** Plain traffic ends an outage's probes, and its wakes replace a lost timer. So these are few, and none is plain. */
+export const fewSteps = fc
+  .tuple(
+    anyOf(
+      KINDS.filter((name) => /poison|trouble|cancel|kill|delay/.test(name)),
+      2,
+    ),
+    to,
+    inboxType,
+  )
+  .map(inOneLane);

@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events';
+import type { SqsRecord } from '../../shared/message/envelope/record.ts';
 import type { InboxRecord } from '../../shared/store-suite/memory/inbox-tables.ts';
 import { InboxTables } from '../../shared/store-suite/memory/inbox-tables.ts';
 import { OutboxTables } from '../../shared/store-suite/memory/outbox-tables.ts';
@@ -38,6 +39,8 @@ export interface Message {
   readonly key: string | undefined;
   atBroker: (typeof AT_BROKER)[number];
   inHandler: (typeof IN_HANDLER)[number];
+  /** What its handler does in its transaction besides its own work. */
+  readonly followUp: FollowUp | undefined;
   readonly addedAt: number;
   /** Undefined until its transaction commits, and for good if that rolls back. */
   committedAt?: number;
@@ -46,7 +49,25 @@ export interface Message {
   /** The broker has accepted it, or `inbox.add` has. */
   delivered: boolean;
   /** Its inbox row. */
-  received?: InboxRecord;
+  received?: InboxRecord | undefined;
+  /** How often a handler function has claimed it. */
+  claims: number;
+  /** How many of its records are on the consumer's queues. */
+  copiesQueued: number;
+}
+
+/** A handler adds a message of a type to a box, or cancels a scheduled one. */
+export type FollowUp =
+  | { readonly box: 'outbox' | 'inbox'; readonly type: MessageType }
+  | { readonly cancels: Message };
+
+/** One invocation of the consumer. */
+interface Consumed {
+  readonly records: readonly SqsRecord[];
+  /** Those that it did not acknowledge, and those of them that went to the dead-letter queue. */
+  readonly left: readonly SqsRecord[];
+  readonly dead: readonly SqsRecord[];
+  readonly began: number;
 }
 
 /** A fault that lasts for a time. `target` is a destination, a message type, `database` or `wakes`. */
@@ -54,6 +75,12 @@ export interface Fault {
   readonly target: string;
   readonly how: string;
   readonly until: number;
+}
+
+/** A lease in the inbox. */
+export interface Lease {
+  readonly lockToken: string;
+  readonly lockedUntil: number;
 }
 
 /** One call of a handler. */
@@ -67,10 +94,19 @@ export interface HandlerRun {
 interface Events {
   /** A store's method has run, in the database. */
   stored: [call: { method: string; args: unknown[]; result: unknown; process: Process }];
+  /** A claim has leased a message. An exhausted one is leased only to be marked Failed. */
+  leased: [message: Message, process: Process, exhausted: boolean];
   /** A relay starts a call to a broker. */
   sending: [messages: readonly Message[], process: Process];
   accepted: [message: Message];
-  /** A message's call or handler failed for a reason outside the message. Equal causes are one fault. */
+  /** A destination, a type's service or a store's method has served a call, well or badly. */
+  answered: [target: string, process: Process];
+  /** A transaction has committed a message for this worker. */
+  added: [role: string, message: Message];
+  consumed: [invocation: Consumed];
+  /** A handler is called with a message, or with its batch. */
+  called: [message: Message];
+  /** A message's call or handler met a fault. Poison beside it is no fault, and excuses nothing. */
   hindered: [message: Message, box: 'outbox' | 'inbox', cause: unknown];
   started: [run: HandlerRun];
   /** The handler has ended, or its signal was aborted. */
@@ -79,7 +115,9 @@ interface Events {
   /** A process was killed or frozen, or one of its database calls failed or was late. */
   upset: [process: Process];
   requeued: [message: Message];
-  woke: [queue: string];
+  woke: [role: string];
+  /** A wake that starts a run has become visible in its queue. */
+  'wake arrived': [role: string];
   /** Time to look at the tables. */
   tick: [];
 }
@@ -96,17 +134,22 @@ export class World extends EventEmitter<Events> {
   readonly settings: Settings;
   readonly outbox = new OutboxTables();
   readonly inbox = new InboxTables();
+  /** The inbox's keys that a claim has leased, until it claims their heads or gives them back. */
+  readonly keyLeases = new Map<string | null, Lease>();
   readonly messages = new Map<string, Message>();
   readonly violations: Violation[] = [];
   readonly history: string[] = [];
   /** When the last fault ends, and the last one that can lose a wake. */
   faultsEnd = -Infinity;
   lostWakesEnd = -Infinity;
+  /** The processes that were killed, frozen or cut off. */
+  readonly upsetProcesses = new Set<Process>();
   readonly #faults: Fault[] = [];
   readonly #traps = new Set<{ calls: number; readonly role: string; spring(process: Process): void }>();
 
   constructor(clock: Clock, settings: Settings) {
     super();
+    this.setMaxListeners(0);
     this.clock = clock;
     this.settings = settings;
   }
@@ -151,6 +194,18 @@ export class World extends EventEmitter<Events> {
 
   disarmTraps(): void {
     this.#traps.clear();
+    this.removeAllListeners('answered');
+  }
+
+  /** Acts right after the nth next answer of a destination, a service or a store's method. */
+  afterAnswers(target: string, answers: number, act: (caller: Process) => void): void {
+    let left = answers;
+    const count = (answering: string, caller: Process) => {
+      if (answering !== target || --left > 0) return;
+      this.off('answered', count);
+      act(caller);
+    };
+    this.on('answered', count);
   }
 
   /**
@@ -163,7 +218,7 @@ export class World extends EventEmitter<Events> {
     const way = () => clock.between(wayMs / 10, wayMs);
     const served = new Promise<T>((resolve) => clock.outside(way(), () => resolve(serve())));
     for (const trap of this.#traps) {
-      if (process.name.startsWith(trap.role) && trap.calls-- === 0 && this.#traps.delete(trap))
+      if (process.name.includes(trap.role) && trap.calls-- === 0 && this.#traps.delete(trap))
         trap.spring(process);
     }
     const reply = await served.finally(() => clock.sleep(way()));
@@ -185,6 +240,7 @@ export class World extends EventEmitter<Events> {
 
   upset(process: Process, ms: number): void {
     this.disturb(ms, { losesWakes: true });
+    this.upsetProcesses.add(process);
     this.emit('upset', process);
   }
 }

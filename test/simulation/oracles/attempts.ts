@@ -1,4 +1,4 @@
-import type { ClaimResult, FailedHandling } from '../../../shared/inbox/store/store.ts';
+import type { FailedHandling } from '../../../shared/inbox/store/store.ts';
 import type { Settlement } from '../../../shared/outbox/store/store.ts';
 import type { Process } from '../clock.ts';
 import type { Message, World } from '../world.ts';
@@ -10,8 +10,6 @@ import type { Message, World } from '../world.ts';
 export function attempts(world: World): void {
   const causes = { outbox: new Map<Message, Set<unknown>>(), inbox: new Map<Message, Set<unknown>>() };
   const claims = new Map<Message, Process>();
-  const upset = new Set<Process>();
-  world.on('upset', (process) => upset.add(process));
   world.on('hindered', (message, box, cause) => {
     causes[box].set(message, (causes[box].get(message) ?? new Set()).add(cause));
   });
@@ -35,21 +33,20 @@ export function attempts(world: World): void {
       const message = world.message(claimed.externalMessageId);
       const asked = world.settings.onLeaseLost === 'fail' && reason.includes('onLeaseLost');
       const deserved = !good(message) && !claimed.ending;
-      if (refund || asked || deserved || upset.has(process) || intermittent(message, 'inbox')) continue;
+      if (refund || asked || deserved || world.upsetProcesses.has(process) || intermittent(message, 'inbox'))
+        continue;
       world.violate('inbox attempts', `${message.name} was charged an attempt: ${reason}`);
     }
   }
 
-  world.on('stored', ({ method, args, result, process }) => {
+  world.on('stored', ({ method, args, process }) => {
     if (method === 'outbox.settle') settled(args[1] as Settlement);
     if (method === 'inbox.markFailed') failed(args[0] as FailedHandling[], process);
-    if (method !== 'inbox.claim') return;
-    const { messages, exhausted } = result as ClaimResult;
-    for (const { externalMessageId } of messages) claims.set(world.message(externalMessageId), process);
-    if (!exhausted) return;
-    const message = world.message(exhausted.message.externalMessageId);
+  });
+  world.on('leased', (message, process, exhausted) => {
+    if (!exhausted) claims.set(message, process);
     // It ran alone the last time, so only a fault of its own worker can have ended it.
-    if (good(message) && claims.get(message)?.killedByMessage)
+    else if (good(message) && claims.get(message)?.killedByMessage)
       world.violate('inbox attempts', `${message.name} failed because a neighbour killed its function`);
   });
 }

@@ -1,4 +1,4 @@
-import type { ClaimResult, InboxLane } from '../../../shared/inbox/store/store.ts';
+import type { InboxLane } from '../../../shared/inbox/store/store.ts';
 import { rateOf } from '../settings.ts';
 import type { World } from '../world.ts';
 
@@ -6,7 +6,7 @@ import type { World } from '../world.ts';
 export function limits(world: World): void {
   const { clock, settings } = world;
   const starts = new Map<string, number[]>();
-  world.on('started', ({ message: { type, name } }) => {
+  world.on('called', ({ type, name }) => {
     const rate = rateOf(settings, type);
     if (!rate) return;
     const recent = [...(starts.get(type) ?? []), clock.now].filter(
@@ -22,7 +22,11 @@ export function limits(world: World): void {
     const until = heldUntil.get(messageType) ?? 0;
     if (method === 'inbox.throttle' && hold)
       heldUntil.set(messageType, Math.max(until, clock.now + hold.seconds * 1000));
-    if (method === 'inbox.claim' && (result as ClaimResult).messages.length > 0 && clock.now < until - 1)
+    // A claim's later statements only complete what these two have begun.
+    const leases =
+      (method === 'inbox.claimUnkeyed' && (result as unknown[]).length > 0) ||
+      (method === 'inbox.leaseKeys' && (result as { leased: unknown[] }).leased.length > 0);
+    if (leases && clock.now < until - 1)
       world.violate('hold', `${messageType} was claimed while it was throttled`);
   });
 }

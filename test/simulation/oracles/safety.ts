@@ -1,10 +1,10 @@
 /** What must never happen: a loss, a double effect, work without a lease, or a key out of order. */
-import type { ClaimResult } from '../../../shared/inbox/store/store.ts';
+import type { ClaimedInboxMessage } from '../../../shared/inbox/store/store.ts';
 import { State } from '../../../shared/message/message.ts';
 import type { LaneLease } from '../../../shared/outbox/store/store.ts';
 import { isLeased } from '../../../shared/store-suite/memory/inbox-tables.ts';
 import type { Process } from '../clock.ts';
-import { isBatched } from '../settings.ts';
+import { CONSUMED, isBatched } from '../settings.ts';
 import type { HandlerRun, Message, World } from '../world.ts';
 
 /** Promises 1, 2 and 4. Returns the check for the end of the run. */
@@ -13,6 +13,9 @@ export function conservation(world: World): () => void {
   world.on('accepted', ({ name, committedAt, cancelled }) => {
     if (cancelled) world.violate('cancel', `${name} was published after it was cancelled`);
     if (committedAt === undefined) world.violate('atomic', `${name} was published, but never committed`);
+  });
+  world.on('called', ({ name, committedAt }) => {
+    if (committedAt === undefined) world.violate('atomic', `${name} was handled, but never committed`);
   });
   world.on('requeued', (message) => commits.onFailed.delete(message));
   world.on('committed', (message, what) => {
@@ -26,6 +29,9 @@ export function conservation(world: World): () => void {
       if (world.outbox.rows.get(id)?.state === State.Processed && !delivered)
         world.violate('conservation', `${name} is Processed in the outbox, but no broker has it`);
       if (message.cancelled && delivered) world.violate('cancel', `${name} was cancelled, but published`);
+      if (message.committedAt !== undefined && !message.cancelled && !received && !world.outbox.rows.has(id))
+        world.violate('conservation', `${name} was committed, but is in neither box`);
+      if (message.type === CONSUMED) continue;
       if (delivered && !received)
         world.violate('conservation', `${name} was delivered, but has no inbox row`);
       if ((received?.state === State.Processed) !== commits.handler.has(message))
@@ -51,15 +57,18 @@ export function fencedSends(world: World): void {
 
 /** Promise 5, for handlers: none starts or goes on beyond the lease that its worker last obtained. */
 export function fencedHandlers(world: World): void {
-  const leases = new Map<string, { readonly token: string; until: number }>();
+  const leases = new Map<string, number>();
   const nameOf = (process: Process, id: string) => `${process.name} ${id}`;
-  const endOf = ({ process, message }: HandlerRun) => leases.get(nameOf(process, message.id))?.until ?? 0;
-  world.on('stored', ({ method, args, result, process }) => {
-    if (method !== 'inbox.claim' && method !== 'inbox.renew') return;
-    const messages = method === 'inbox.claim' ? (result as ClaimResult).messages : args[0];
-    for (const { externalMessageId: id, lockToken: token } of messages as ClaimResult['messages']) {
+  const endOf = ({ process, message }: HandlerRun) =>
+    message.type === CONSUMED ? Infinity : (leases.get(nameOf(process, message.id)) ?? 0);
+  world.on('leased', ({ id, received }, process) =>
+    leases.set(nameOf(process, id), received?.lockedUntil ?? 0),
+  );
+  world.on('stored', ({ method, args, process }) => {
+    if (method !== 'inbox.renew') return;
+    for (const { externalMessageId: id, lockToken } of args[0] as ClaimedInboxMessage[]) {
       const row = world.message(id).received;
-      if (row?.lockToken === token) leases.set(nameOf(process, id), { token, until: row.lockedUntil });
+      if (row?.lockToken === lockToken) leases.set(nameOf(process, id), row.lockedUntil);
     }
   });
   world.on('started', (run) => {
@@ -99,7 +108,7 @@ export function order(world: World): void {
   const handled = new Set<Message>();
   world.on('committed', (message, what) => {
     if (what === 'handler') handled.add(message);
-    if (message.key === undefined) return;
+    if (message.key === undefined || message.type === CONSUMED) return;
     for (const row of inbox.rows) {
       if (row === message.received || row.row.partitionKey !== message.key) continue;
       const other = world.message(row.row.externalMessageId);

@@ -2,6 +2,7 @@
 import { State } from '../../../shared/message/message.ts';
 import type { MemoryRecord } from '../../../shared/store-suite/memory/record.ts';
 import { handleMs, hangingMs, looksLikeOutage, publishMs, recoveryMs, sweepMs } from '../bounds.ts';
+import { CONSUMED } from '../settings.ts';
 import type { Message, World } from '../world.ts';
 
 type Box = 'outbox' | 'inbox';
@@ -19,6 +20,8 @@ function* heads(world: World, box: Box): Generator<[Message, MemoryRecord]> {
     const key = message.key && `${box === 'outbox' ? message.destination : ''} ${message.key}`;
     if (key && taken.has(key)) continue;
     if (key) taken.add(key);
+    // An open cancel holds up its own message, and nothing else.
+    if (world.outbox.cancelled.has(message.id)) continue;
     if (!row.blocksKey && (row.nextAt ?? 0) <= world.clock.now) yield [message, row];
   }
 }
@@ -68,7 +71,9 @@ export function progress(world: World, box: Box): void {
 /** Whether any message has still to be published, stored or handled. With `except`, some may be left as they are. */
 export function unfinished(world: World, except?: (message: Message, box: Box) => boolean): boolean {
   const messages = [...world.messages.values()];
-  if (messages.some(({ delivered, received }) => delivered && !received)) return true;
+  const queued = ({ type, copiesQueued, delivered, received }: Message) =>
+    type === CONSUMED ? copiesQueued > 0 : delivered && !received;
+  if (messages.some(queued)) return true;
   if (except)
     return (['outbox', 'inbox'] as const).some((box) =>
       [...heads(world, box)].some(([message]) => !except(message, box)),

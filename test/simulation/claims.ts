@@ -1,0 +1,253 @@
+/**
+ * The statements that an engine gives to the real `Claimer`, on the in-memory tables. The in-memory store has a claim of
+ * its own, which would hide the faults of the one that the engines share.
+ */
+import { randomUUID } from 'node:crypto';
+import type { DriverRow } from '../../shared/core/values.ts';
+import type { ClaimStatements, FollowerQuery } from '../../shared/inbox/store/claim.ts';
+import type { KeyLease } from '../../shared/inbox/store/keys.ts';
+import { type FailureRow, ON_FAILED_TRIES, type SettleStatements } from '../../shared/inbox/store/settle.ts';
+import type { InboxLane } from '../../shared/inbox/store/store.ts';
+import type { ClaimQuery } from '../../shared/inbox/store/taken.ts';
+import { State } from '../../shared/message/message.ts';
+import { laneName } from '../../shared/store-suite/memory/inbox-claim.ts';
+import { MemoryInboxStore } from '../../shared/store-suite/memory/inbox-store.ts';
+import { type InboxRecord, isLeased } from '../../shared/store-suite/memory/inbox-tables.ts';
+import { change, now } from '../../shared/store-suite/memory/record.ts';
+import type { Process } from './clock.ts';
+import type { Lease, World } from './world.ts';
+
+/** Runs one statement in the database. */
+export type Call = <T>(method: string, args: unknown[], run: () => Promise<T>) => Promise<T>;
+
+/** The statements of one process. Each is a call over the network. */
+export function claimStatements(
+  world: World,
+  process: Process,
+  call: Call,
+): ClaimStatements & SettleStatements {
+  const server = new Server(world, process);
+  const remote =
+    <Args extends unknown[], T>(name: string, run: (...args: Args) => T | Promise<T>) =>
+    (...args: Args) =>
+      call(`inbox.${name}`, args, async () => await run(...args));
+  const noSql = { query: () => Promise.reject(new Error('The simulation runs no SQL')) };
+  return {
+    claimUnkeyed: remote('claimUnkeyed', (query) => server.claimUnkeyed(query)),
+    // These tables have no locks, so no key is skipped.
+    leaseKeys: remote('leaseKeys', (query) => ({ leased: server.leaseKeys(query), skipped: [] })),
+    leaseLockedKey: async () => [],
+    claimHeads: remote('claimHeads', (query, keys) => server.claimHeads(query, keys)),
+    claimFollowers: remote('claimFollowers', (query) => server.claimFollowers(query)),
+    takeProbe: remote('takeProbe', (lane, holdMs) => server.takeProbe(lane, holdMs)),
+    markAvailable: remote('markAvailable', (lane) => server.markAvailable(lane)),
+    // A run never changes its `onFailedKey`.
+    noteClaim: remote('noteClaim', () => false),
+    applyKeyPolicy: async () => ({ rows: [], nextTypes: [] }),
+    failing: (rows) => async () => ({ rows: server.fail(rows) }),
+    releasing: (messages) => async () => ({
+      rows: (await server.release(messages)).settled.map((id) => ({ id })),
+    }),
+    write: remote('write', (write) => write(noSql)),
+    writeUnderKeys: remote('writeUnderKeys', async (keys, write) => {
+      const { rows } = await write(noSql);
+      return { rows, nextTypes: server.giveBack(keys) };
+    }),
+  };
+}
+
+class Server extends MemoryInboxStore {
+  readonly #world: World;
+  readonly #process: Process;
+
+  constructor(world: World, process: Process) {
+    super(world.inbox);
+    this.#world = world;
+    this.#process = process;
+  }
+
+  claimUnkeyed(query: ClaimQuery): DriverRow[] {
+    return choose(this.#due(query, false), query).map((record) =>
+      this.#lease(record, query, newLease(query)),
+    );
+  }
+
+  leaseKeys(query: ClaimQuery): KeyLease[] {
+    return this.#due(query, true)
+      .slice(0, query.limit)
+      .map(({ row: { consumer, source, partitionKey } }) => {
+        const lease = newLease(query);
+        this.#world.keyLeases.set(partitionKey, lease);
+        return { consumer, source, partitionKey: String(partitionKey), lockToken: lease.lockToken };
+      });
+  }
+
+  /** From here on, the head's lease stands for its key's. */
+  claimHeads(query: ClaimQuery, keys: readonly KeyLease[]): DriverRow[] {
+    const { keyLeases } = this.#world;
+    const heads = this.#heads(true).filter(({ row, nextAt }) => {
+      const lease = this.#keyLease(row.partitionKey);
+      const ours = keys.some(({ lockToken }) => lockToken === lease?.lockToken);
+      return ours && row.messageType === query.messageType && (nextAt ?? 0) <= now();
+    });
+    return choose(heads, query).map((head) => {
+      const lease = keyLeases.get(head.row.partitionKey) as Lease;
+      keyLeases.delete(head.row.partitionKey);
+      return this.#lease(head, query, lease);
+    });
+  }
+
+  /** Ends the leases of keys, and returns the types of their heads. */
+  giveBack(keys: readonly KeyLease[]): string[] {
+    return keys.flatMap(({ partitionKey, lockToken }) => {
+      if (this.#keyLease(partitionKey)?.lockToken === lockToken) this.#world.keyLeases.delete(partitionKey);
+      return this.#heads(true).find(({ row }) => row.partitionKey === partitionKey)?.row.messageType ?? [];
+    });
+  }
+
+  claimFollowers(query: FollowerQuery): DriverRow[] {
+    const untried = ({ row, state, lostLeases, lastError }: InboxRecord) =>
+      row.messageType === query.messageType &&
+      state === State.Pending &&
+      lostLeases === 0 &&
+      lastError === null;
+    const placed = query.heads.flatMap(({ rowId, lockToken }) => {
+      const head = this.#stillLeased(rowId, lockToken);
+      if (!head) return [];
+      const behind = this.#ofKey(head).filter(({ sequence }) => sequence > head.sequence);
+      const end = behind.findIndex((record) => !untried(record));
+      const unbroken = behind.slice(0, end < 0 ? query.depth : Math.min(end, query.depth));
+      return unbroken.map((record, place) => ({ record, place, lockToken, lockedUntil: head.lockedUntil }));
+    });
+    return placed
+      .sort((a, b) => a.place - b.place)
+      .slice(0, query.limit)
+      .sort((a, b) => a.record.sequence - b.record.sequence)
+      .map(({ record, lockToken, lockedUntil }) => this.#lease(record, query, { lockToken, lockedUntil }));
+  }
+
+  takeProbe(lane: InboxLane, holdMs: number): DriverRow | undefined {
+    const outage = this.tables.outages.get(laneName(lane));
+    if (!outage || outage.until > now() || this.#held(lane)) return undefined;
+    outage.until = now() + holdMs;
+    const ready = [...this.#heads(false), ...this.#heads(true)]
+      .filter(({ row }) => row.messageType === lane.messageType)
+      .flatMap(({ nextAt, sequence }) => (nextAt === null ? sequence : []))
+      .sort((a, b) => a - b);
+    return { failures: outage.failures, lowest: ready[0], highest: ready.at(-1) };
+  }
+
+  fail(rows: readonly FailureRow[]): DriverRow[] {
+    return rows.flatMap((row) => {
+      const record = this.#stillLeased(row.id, row.token);
+      if (record) this.write(record, row);
+      return record ? { id: row.id, ended: record.ended } : [];
+    });
+  }
+
+  /** A row that has never failed is *ready*, and is found by its sequence. The others are found by their due time. */
+  #due(query: ClaimQuery, keyed: boolean): InboxRecord[] {
+    const { limit, probing, from, messageType } = query;
+    if (this.#held(query) || (!probing && this.tables.outages.has(laneName(query)))) return [];
+    const free = this.#heads(keyed).filter(
+      (head) =>
+        head.row.messageType === messageType &&
+        !this.#keyLease(head.row.partitionKey) &&
+        !this.#ofKey(head).some(isLeased),
+    );
+    const ready = free.filter(({ nextAt, sequence }) => nextAt === null && sequence >= Number(from ?? 0));
+    const waited = free
+      .filter(({ nextAt }) => nextAt !== null && nextAt <= now() && !(probing && from !== undefined))
+      .sort((a, b) => Number(a.nextAt) - Number(b.nextAt));
+    return [...ready.slice(0, limit), ...waited.slice(0, limit)].sort((a, b) => a.sequence - b.sequence);
+  }
+
+  #keyLease(partitionKey: string | null): Lease | undefined {
+    const lease = this.#world.keyLeases.get(partitionKey);
+    return lease && lease.lockedUntil > now() ? lease : undefined;
+  }
+
+  #held(lane: InboxLane): boolean {
+    const { paused, holds } = this.tables;
+    return paused.has(laneName(lane)) || (holds.get(laneName(lane)) ?? 0) > now();
+  }
+
+  #stillLeased(rowId: string, lockToken: string): InboxRecord | undefined {
+    return this.tables.rows.find(
+      (record) => record.rowId === rowId && record.lockToken === lockToken && isLeased(record),
+    );
+  }
+
+  #heads(keyed: boolean): InboxRecord[] {
+    const seen = new Set<string | undefined>();
+    return this.tables.rows.filter(({ state, blocksKey, keyName }) => {
+      if ((state >= State.Processed && !blocksKey) || keyed !== (keyName !== undefined)) return false;
+      if (keyed && seen.has(keyName)) return false;
+      seen.add(keyName);
+      return !blocksKey;
+    });
+  }
+
+  #ofKey(record: InboxRecord): InboxRecord[] {
+    return record.keyName === undefined ? [record] : this.tables.key(record);
+  }
+
+  #lease(
+    record: InboxRecord,
+    { maxRetries = record.row.maxRetries }: Pick<ClaimQuery, 'maxRetries'>,
+    lease: Lease,
+  ): DriverRow {
+    const { row, retryCount, lostLeases, finalAttempt = null } = record;
+    const [alone, expired] = [lostLease(record), record.state === State.Processing];
+    const usedUp =
+      finalAttempt === null
+        ? lostLeases > 0 && retryCount > maxRetries
+        : retryCount >= finalAttempt + ON_FAILED_TRIES;
+    const exhausted = expired && usedUp;
+    change(record, {
+      ...lease,
+      state: State.Processing,
+      retryCount: retryCount + Number(!exhausted),
+      ...(expired && { lostLeases: lostLeases + 1, wasUnavailable: false, throttles: 0 }),
+    });
+    this.#world.emit('leased', this.#world.message(row.externalMessageId), this.#process, exhausted);
+    return {
+      id: record.rowId,
+      lock_token: record.lockToken,
+      consumer: row.consumer,
+      source: row.source,
+      external_message_id: row.externalMessageId,
+      message_type: row.messageType,
+      payload: row.payload,
+      headers: JSON.stringify(row.headers ?? {}),
+      correlation_id: row.correlationId,
+      partition_key: row.partitionKey,
+      retry_count: record.retryCount,
+      max_retries: maxRetries,
+      lost_leases: record.lostLeases,
+      sequence: record.sequence,
+      created_at: new Date(Date.now()).toISOString(),
+      final_attempt: finalAttempt,
+      last_error: record.lastError,
+      was_unavailable: String(record.wasUnavailable),
+      throttles: record.throttles,
+      bytes: row.payload.length,
+      alone,
+      exhausted,
+    };
+  }
+}
+
+function lostLease({ state, lostLeases }: InboxRecord): boolean {
+  return state === State.Processing || lostLeases > 0;
+}
+
+/** The first row that must run alone, or else as many as the limit allows. */
+function choose(due: readonly InboxRecord[], { joining, limit }: ClaimQuery): InboxRecord[] {
+  const alone = joining ? undefined : due.find(lostLease);
+  return alone ? [alone] : due.filter((record) => !lostLease(record)).slice(0, limit);
+}
+
+function newLease({ leaseMs }: ClaimQuery): Lease {
+  return { lockToken: randomUUID(), lockedUntil: now() + leaseMs };
+}

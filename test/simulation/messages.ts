@@ -1,0 +1,70 @@
+import type { NewInboxMessage } from '../../shared/message/inbox-message.ts';
+import type { NewMessage } from '../../shared/message/message.ts';
+import { type Destination, handlerOf, type MessageType, type Settings } from './settings.ts';
+import type { FollowUp, Message, World } from './world.ts';
+
+/** The messages of one transaction. */
+export interface Sending {
+  readonly count?: number;
+  readonly to?: Destination;
+  readonly type?: MessageType;
+  /** How many keys they take turns on. 0 means no key. */
+  readonly keys?: number;
+  readonly atBroker?: Message['atBroker'];
+  readonly inHandler?: Message['inHandler'];
+  /** Chance decides for each message whether it gets its key, and whether it gets its poison or trouble. */
+  readonly mixed?: boolean;
+  readonly followUp?: FollowUp;
+  readonly delayed?: boolean;
+  readonly ending?: 'commits' | 'commits late' | 'rolls back';
+}
+
+export function newMessages(world: World, sending: Sending): Message[] {
+  const { count = 1, to = 'events', type = 'placed', keys = 0 } = sending;
+  const { atBroker = 'passes', inHandler = 'passes', delayed, mixed, followUp } = sending;
+  const { clock } = world;
+  const gets = (share: number) => !mixed || clock.random() < share;
+  return Array.from({ length: count }, (_, index) => {
+    const n = world.messages.size;
+    const message: Message = {
+      id: `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`,
+      name: `m${n}`,
+      key: keys > 0 && !delayed && gets(1 / 2) ? `k${index % keys}` : undefined,
+      addedAt: clock.now,
+      delivered: false,
+      claims: 0,
+      copiesQueued: 0,
+      followUp,
+      destination: to,
+      type,
+      ...(gets(1 / 3) ? { atBroker, inHandler } : { atBroker: 'passes', inHandler: 'passes' }),
+    };
+    world.messages.set(message.id, message);
+    return message;
+  });
+}
+
+export function forOutbox({ id, destination, type, key }: Message): NewMessage {
+  return { id, destination, messageType: type, payload: {}, ...(key && { partitionKey: key }) };
+}
+
+export function forInbox({ id, type, key }: Message, { maxRetries }: Settings): NewInboxMessage {
+  return {
+    source: 'shop',
+    id,
+    messageType: type,
+    payload: {},
+    maxRetries,
+    ...(key && { partitionKey: key }),
+  };
+}
+
+/** Call it when the transaction that added a message has committed. */
+export function noteCommit(world: World, message: Message, box: 'outbox' | 'inbox'): void {
+  message.committedAt = world.clock.now;
+  if (box === 'inbox') {
+    message.delivered = true;
+    message.received = world.inbox.find({ consumer: '', source: 'shop', externalMessageId: message.id });
+  }
+  world.emit('added', box === 'outbox' ? 'relay' : handlerOf(message.type), message);
+}
