@@ -53,6 +53,8 @@ class Relay {
     const lanes = await this.#work().finally(() => Promise.all(this.#visits.values()));
     await this.#recordCycle();
     const waits = lanes.flatMap(({ found }) => found.nextDueSeconds ?? []);
+    // A lease that kept us out may have ended before the last survey, and an operator's command need not send a wake.
+    if (lanes.some(({ found }) => found.state !== 'idle')) waits.push(this.#context.options.leaseMs / 1000);
     return {
       settled: this.#settled,
       workLeft: lanes.some(({ lane, found }) => found.state !== 'idle' && !callLimit(lane)),
