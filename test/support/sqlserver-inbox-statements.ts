@@ -1,6 +1,7 @@
 import { Deadline } from '../../shared/core/deadline.ts';
 import type { DatabaseResult, InboxDatabase } from '../../shared/engines/sqlserver/driver/database.ts';
 import { claimFollowers, claimUnkeyed } from '../../shared/engines/sqlserver/inbox/claim.ts';
+import { lockedKeys } from '../../shared/engines/sqlserver/inbox/keys.ts';
 import { keyLeases } from '../../shared/engines/sqlserver/inbox/lease-keys.ts';
 import { sqlServerInboxStore } from '../../shared/engines/sqlserver/inbox/store.ts';
 import { recordCycle, sqlServerOperations } from '../../shared/engines/sqlserver/operations/operations.ts';
@@ -123,6 +124,7 @@ export async function inboxStatements(names = usualNames): Promise<readonly Sent
     await run('fail', () => store.markFailed(failures, { onFailedKey: 'block' }));
     await run('release', () => store.release([message]));
   }
+  await run('find locked keys', () => lockedKeys(hintedDatabase(database, names), names, [keyed]));
   await run('renew', () => store.renew([plain, keyed], 1000));
   await run('receive', () =>
     store.receive(transaction, { consumer: MARK, source: MARK, externalMessageId: MARK }),

@@ -5,6 +5,7 @@ import { storedHeaders } from '../../message/stored-headers.ts';
 import { Bookmark } from './bookmark.ts';
 import { KeyClaimer, type KeyStatements } from './claim-keys.ts';
 import { markFollowed, needsOwnTransaction } from './keys.ts';
+import { LOCK_REST_MS, type LockedKeys, type LockStatements, unlessLocked } from './locked-keys.ts';
 import { probeStart, probesKeysFirst } from './probe.ts';
 import { hasFailedBefore, markFailed, type SettleStatements, type Written } from './settle.ts';
 import {
@@ -32,7 +33,10 @@ export interface FollowerQuery
  * - If it loses that lease too and has no retries left, it is *exhausted*: it is leased without its payload and without
  *   counting an attempt, only to be marked Failed.
  */
-export interface ClaimStatements extends KeyStatements, Pick<FullInboxStore, 'markAvailable'> {
+export interface ClaimStatements
+  extends KeyStatements,
+    LockStatements,
+    Pick<FullInboxStore, 'markAvailable'> {
   claimUnkeyed(query: ClaimQuery): Promise<readonly DriverRow[]>;
   /**
    * Claims what directly follows each head and has never been tried, under the head's lease. The keys take turns until
@@ -82,16 +86,18 @@ interface Kind {
 export class Claimer {
   readonly #engine: ClaimStatements & SettleStatements;
   readonly #keys: KeyClaimer;
+  readonly #locked: LockedKeys;
   /** The first kind may fill the whole batch, so they take turns. */
   readonly #kinds = [false, true].map(
     (keyed): Kind => ({ keyed, bookmark: new Bookmark(), restsUntil: -Infinity }),
   );
   /** The last claim filled a batch. */
   #busy = false;
-  #noted = { at: -Infinity, policy: '' };
+  #noted = { until: -Infinity, policy: '' };
 
-  constructor(engine: ClaimStatements & SettleStatements) {
+  constructor(engine: ClaimStatements & SettleStatements, locked: LockedKeys) {
     this.#engine = engine;
+    this.#locked = locked;
     this.#keys = new KeyClaimer(engine);
   }
 
@@ -123,6 +129,7 @@ export class Claimer {
 
   async #take(request: ClaimRequest, taken: Taken): Promise<undefined> {
     await this.#register(request, taken);
+    taken.noteDue(await this.#locked.giveBack());
     await this.#keys.claimSkipped(request, taken, 'besideOthers');
     taken.early = taken.rows.length > 0;
     if (taken.rows.length === 0) await this.#batch(request, taken, this.#inTurn());
@@ -134,15 +141,19 @@ export class Claimer {
   async #register(request: ClaimRequest, taken: Taken): Promise<void> {
     const policy = `${request.onFailedKey} ${request.rate !== undefined}`;
     const at = performance.now();
-    if (at - this.#noted.at < NOTE_EVERY_MS && policy === this.#noted.policy) return;
+    if (at < this.#noted.until && policy === this.#noted.policy) return;
     let unfinished = await this.#engine.noteClaim(request);
     while (unfinished) {
-      const { rows, nextTypes } = await this.#engine.applyKeyPolicy(request, POLICY_BATCH);
-      taken.noteDue(nextTypes);
-      unfinished = rows.length === POLICY_BATCH;
+      const applied = await unlessLocked(this.#engine, this.#engine.applyKeyPolicy(request, POLICY_BATCH));
+      if (applied === undefined) {
+        this.#noted = { until: performance.now() + LOCK_REST_MS, policy };
+        return;
+      }
+      taken.noteDue(applied.nextTypes);
+      unfinished = applied.rows.length === POLICY_BATCH;
       if (unfinished && performance.now() - at > POLICY_BUDGET_MS) return;
     }
-    this.#noted = { at, policy };
+    this.#noted = { until: at + NOTE_EVERY_MS, policy };
   }
 
   /** The kinds in the order of this claim. One that rests comes last. */

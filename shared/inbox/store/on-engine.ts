@@ -3,6 +3,7 @@ import { ConfigurationError } from '../../core/errors.ts';
 import type { SqlExecutor } from '../../core/executor.ts';
 import type { DriverRow } from '../../core/values.ts';
 import { Claimer, type ClaimStatements } from './claim.ts';
+import { LockedKeys, type LockStatements } from './locked-keys.ts';
 import { endedRow, markFailed, release, type SettleStatements } from './settle.ts';
 import type { ClaimedInboxMessage, FullInboxStore, Marked } from './store.ts';
 
@@ -26,6 +27,7 @@ export interface InboxEngine<Tx>
     >,
     ClaimStatements,
     LimitStatements,
+    LockStatements,
     SettleStatements {
   /** The unique index of the .NET package's inbox. `find` returns its name if it exists. */
   readonly legacyIndex: { readonly table: string; readonly columns: string; find(): Promise<unknown> };
@@ -44,9 +46,17 @@ export interface InboxEngine<Tx>
 
 /** A database that needs longer than this for an empty transaction counts as down. */
 const REACH_MS = 5_000;
+/** A process that owes a key asks for a wake after this long, to give the key back. */
+const OWED_SECONDS = 1;
 
 /** Builds an inbox store from an engine's statements. It keeps no state that another process needs. */
-export function inboxStore<Tx>(engine: InboxEngine<Tx>): FullInboxStore<Tx> {
+export function inboxStore<Tx>(statements: InboxEngine<Tx>): FullInboxStore<Tx> {
+  const locked = new LockedKeys(statements);
+  const engine: InboxEngine<Tx> = {
+    ...statements,
+    writeUnderKeys: (keys, write, within) =>
+      within ? statements.writeUnderKeys(keys, write, within) : locked.write(keys, write),
+  };
   const refuseSecondConsumer = secondConsumerCheck(engine.legacyIndex);
   const claimers = new Map<string, Claimer>();
 
@@ -59,7 +69,7 @@ export function inboxStore<Tx>(engine: InboxEngine<Tx>): FullInboxStore<Tx> {
     async claim(request) {
       await refuseSecondConsumer([request.consumer]);
       const lane = JSON.stringify([request.consumer, request.messageType, request.source]);
-      const claimer = claimers.get(lane) ?? new Claimer(engine);
+      const claimer = claimers.get(lane) ?? new Claimer(engine, locked);
       claimers.set(lane, claimer);
       return await claimer.claim(request);
     },
@@ -102,7 +112,10 @@ export function inboxStore<Tx>(engine: InboxEngine<Tx>): FullInboxStore<Tx> {
     findRows: engine.findRows,
     findReceipt: engine.findReceipt,
     differsFromReceipt: engine.differsFromReceipt,
-    secondsToNextDue: engine.secondsToNextDue,
+    async secondsToNextDue(lane) {
+      const seconds = await engine.secondsToNextDue(lane);
+      return locked.owed ? Math.min(seconds ?? Infinity, OWED_SECONDS) : seconds;
+    },
   };
 }
 

@@ -1,6 +1,7 @@
 import type { SqlExecutor } from '../../../core/executor.ts';
 import { type DriverRow, textOrNull } from '../../../core/values.ts';
 import { type KeyLease, keyOf } from '../../../inbox/store/keys.ts';
+import { keyLimits } from '../../../inbox/store/locked-keys.ts';
 import { settlingLimits, type Write, type Written } from '../../../inbox/store/settle.ts';
 import { inTransaction } from '../../../transaction/in-transaction.ts';
 import type { InboxDatabase } from '../driver/database.ts';
@@ -17,6 +18,8 @@ import { FAILED, PENDING, PROCESSING } from '../sql.ts';
  *    keys in sorted order. Use separate statements: only one that starts after the lock sees the last holder's commit.
  * 2. Ingest takes the same locks before it draws sequences, and creates missing keys. So no message is left without its key.
  * 3. Only `advanceKeys` deletes a committed key, under that lock, and only in a READ COMMITTED transaction.
+ *
+ * The one exception to rule 1 is a worker that has leased the key and cannot get its lock. See `LockedKeys`.
  */
 export const keyIdentity = ['consumer', 'source', 'partition_key'] as const;
 
@@ -74,6 +77,23 @@ FROM (
 ) AS g
 CROSS JOIN LATERAL (SELECT * FROM ${names.keys} AS k WHERE ${sameKey('k', 'g')} FOR UPDATE) AS k`,
 });
+
+const findLocked = statement({
+  parameters: ['consumers', 'sources', 'partitionKeys'],
+  sql: (names, $) => `
+SELECT g.* FROM unnest(${$.consumers}::text[], ${$.sources}::text[], ${$.partitionKeys}::text[]) AS g (consumer, source, partition_key)
+WHERE (SELECT true FROM ${names.keys} AS k WHERE ${sameKey('k', 'g')})
+  AND (SELECT true FROM ${names.keys} AS k WHERE ${sameKey('k', 'g')} FOR UPDATE SKIP LOCKED) IS NULL`,
+});
+
+/** `LockStatements.lockedKeys`: those that exist, and that a lock which does not wait skips. */
+export async function lockedKeys(
+  database: InboxDatabase,
+  names: Names,
+  keys: readonly KeyLease[],
+): Promise<KeyLease[]> {
+  return (await execute(database, findLocked(names, keyValues(keys)))).rows.map(keyIn);
+}
 
 /**
  * Locks and returns the keys of some rows. It creates missing keys, because a requeued message may be the
@@ -186,7 +206,7 @@ export function changeUnderKeys(
       write,
     );
   };
-  return within ? change(within) : inTransaction(database, settlingLimits, change);
+  return within ? change(within) : inTransaction(database, keyLimits, change);
 }
 
 /** Runs a write under rule 1 on rows that are not leased, and whose keys may no longer exist. */
@@ -196,7 +216,7 @@ export function changeRows(
   ids: readonly unknown[],
   write: Write,
 ): Promise<Written> {
-  return inTransaction(database, settlingLimits, async (executor) => {
+  return inTransaction(database, keyLimits, async (executor) => {
     const { rows } = await execute(executor, lockKeysOfRows(names, { ids }));
     return await writeAndRefresh(executor, names, rows.map(keyIn), write);
   });

@@ -1,6 +1,7 @@
 import type pg from 'pg';
 import { inboxStore } from '../../../inbox/store/on-engine.ts';
 import type { FullInboxStore } from '../../../inbox/store/store.ts';
+import { sqlState } from '../driver/connection-errors.ts';
 import type { InboxDatabase } from '../driver/database.ts';
 import { shielded } from '../driver/execute.ts';
 import { type Names, namesOf, type PostgresTables } from '../names.ts';
@@ -9,7 +10,7 @@ import { addRows } from './add.ts';
 import { claimFollowers, claimHeads, claimUnkeyed } from './claim.ts';
 import { findRows } from './find.ts';
 import { ingestRows } from './ingest.ts';
-import { changeUnderKeys } from './keys.ts';
+import { changeUnderKeys, lockedKeys } from './keys.ts';
 import {
   applyKeyPolicy,
   markAvailable,
@@ -58,6 +59,8 @@ export function postgresInboxStore(
     renew: (messages, leaseMs) => renew(database, names, messages, leaseMs),
     write: (write) => write(database),
     writeUnderKeys: (keys, write, within) => changeUnderKeys(database, names, keys, write, within),
+    lockedKeys: (keys) => lockedKeys(database, names, keys),
+    isLockTimeout: (error) => sqlState(error) === '55P03',
 
     ...keyLeases(database, names),
     ...limitStatements(database, names),

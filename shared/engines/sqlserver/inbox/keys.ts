@@ -1,11 +1,21 @@
 import type { SqlExecutor } from '../../../core/executor.ts';
 import type { KeyLease as KeyParts } from '../../../inbox/store/keys.ts';
-import { settlingLimits, type Write, type Written } from '../../../inbox/store/settle.ts';
+import { keyLimits } from '../../../inbox/store/locked-keys.ts';
+import type { Write, Written } from '../../../inbox/store/settle.ts';
 import { inTransaction } from '../../../transaction/in-transaction.ts';
 import { digestFrom, digestGiven, digestHex } from '../digest.ts';
 import { retried } from '../driver/connection-errors.ts';
 import type { InboxDatabase } from '../driver/database.ts';
-import { changing, committed, type FilteredIndex, rowsIn, seek, writing } from '../hints.ts';
+import {
+  changing,
+  committed,
+  dirty,
+  type FilteredIndex,
+  reserving,
+  rowsIn,
+  seek,
+  writing,
+} from '../hints.ts';
 import type { Names } from '../names.ts';
 import { ascending, never, now } from '../sql.ts';
 
@@ -14,6 +24,7 @@ import { ascending, never, now } from '../sql.ts';
 //   2. changes the rows,
 //   3. points the key at its head, or deletes the key if it has none (`refreshKeys`). A claim leaves the head as it is.
 // The holder of a key's lock therefore sees all of the key's rows, and none of them is uncommitted.
+// The one exception is a worker that has leased the key and cannot get its lock. See `LockedKeys`.
 
 /**
  * A key's head: the earlier of its first unfinished row and its first blocking Failed row. Skipped Failed rows are in
@@ -115,6 +126,21 @@ export function distinctKeys(messages: readonly KeyParts[]): readonly KeyLease[]
   return [...keys.values()];
 }
 
+/** `LockStatements.lockedKeys`: those that exist, and that a lock which does not wait skips. */
+export async function lockedKeys(
+  database: InboxDatabase,
+  names: Names,
+  keys: readonly KeyParts[],
+): Promise<KeyParts[]> {
+  const find = (hint: string): string => `
+SELECT g.[key] AS [key] FROM ${given}
+INNER LOOP JOIN ${names.keys} AS k ${hint} ON k.[KeyDigest] = ${digestFrom('g.[key]')}`;
+  const json = JSON.stringify(distinctKeys(keys));
+  const { rows } = await database.query(`${find(dirty)}\nEXCEPT${find(reserving)}`, [json]);
+  const locked = new Set(rows.map((row) => row['key']));
+  return keys.filter((key) => locked.has(distinctKeys([key])[0]?.key));
+}
+
 /** All three steps around a write, in the transaction `within`, or in a short new one. */
 export async function changeUnderKeys(
   database: InboxDatabase,
@@ -124,7 +150,7 @@ export async function changeUnderKeys(
   { within, create = false }: { readonly within?: SqlExecutor | undefined; readonly create?: boolean } = {},
 ): Promise<Written> {
   const once = (executor: SqlExecutor) => underKeys(executor, names, keys, write, create);
-  return await (within ? once(within) : retried(() => inTransaction(database, settlingLimits, once)));
+  return await (within ? once(within) : retried(() => inTransaction(database, keyLimits, once)));
 }
 
 /** All three steps around a write, in an open transaction. */

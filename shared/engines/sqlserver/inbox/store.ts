@@ -1,5 +1,6 @@
 import { inboxStore } from '../../../inbox/store/on-engine.ts';
 import type { FullInboxStore } from '../../../inbox/store/store.ts';
+import { lockConflict } from '../driver/connection-errors.ts';
 import type { InboxDatabase } from '../driver/database.ts';
 import { type Names, sqlServerNames, type TableOptions } from '../names.ts';
 import { hinted, hintedDatabase } from '../plan-hints.ts';
@@ -8,7 +9,7 @@ import { addRows } from './add.ts';
 import { claimFollowers, claimHeads, claimUnkeyed } from './claim.ts';
 import { findRows } from './find.ts';
 import { ingestRows } from './ingest.ts';
-import { changeUnderKeys, distinctKeys } from './keys.ts';
+import { changeUnderKeys, distinctKeys, lockedKeys } from './keys.ts';
 import {
   applyKeyPolicy,
   markAvailable,
@@ -60,6 +61,8 @@ export function sqlServerInboxStore<Tx>(
       changeUnderKeys(source, names, distinctKeys(keys), write, {
         within: within && hinted(within, names),
       }),
+    lockedKeys: (keys) => lockedKeys(source, names, keys),
+    isLockTimeout: lockConflict,
 
     ...keyLeases(source, names),
     ...limitStatements(source, names),

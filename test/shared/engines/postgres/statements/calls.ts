@@ -9,6 +9,7 @@ import {
   claimHeads,
   claimUnkeyed,
 } from '../../../../../shared/engines/postgres/inbox/claim.ts';
+import { lockedKeys } from '../../../../../shared/engines/postgres/inbox/keys.ts';
 import { applyKeyPolicy, takeProbe } from '../../../../../shared/engines/postgres/inbox/lanes.ts';
 import { keyLeases } from '../../../../../shared/engines/postgres/inbox/lease-keys.ts';
 import { markProcessed } from '../../../../../shared/engines/postgres/inbox/mark.ts';
@@ -166,6 +167,7 @@ export async function inbox(database: PostgresDatabase, note: Note): Promise<voi
     request,
   );
   await step('release', () => store.release(claimed));
+  await step('find locked keys', () => lockedKeys(database, names, claimed));
   await step('apply the key policy', () =>
     applyKeyPolicy(database, names, { ...request, onFailedKey: 'skip' }, 1),
   );

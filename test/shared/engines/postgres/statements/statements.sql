@@ -1205,6 +1205,14 @@ FROM unnest($1::uuid[], $2::uuid[]) AS r (id, token)
 WHERE i.id = r.id AND i.lock_token = r.token AND i.state = 1 AND i.locked_until_utc > clock_timestamp()
 RETURNING i.id;
 
+-- inbox: release
+BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = 5000; SET LOCAL lock_timeout = 1000; SET LOCAL statement_timeout = 15000; SHOW transaction_read_only;
+
+-- inbox: find locked keys
+SELECT g.* FROM unnest($1::text[], $2::text[], $3::text[]) AS g (consumer, source, partition_key)
+WHERE (SELECT true FROM "public"."inbox_keys" AS k WHERE k.consumer::text = g.consumer::text AND k.source::text = g.source::text AND k.partition_key::text = g.partition_key::text)
+  AND (SELECT true FROM "public"."inbox_keys" AS k WHERE k.consumer::text = g.consumer::text AND k.source::text = g.source::text AND k.partition_key::text = g.partition_key::text FOR UPDATE SKIP LOCKED) IS NULL;
+
 -- inbox: apply the key policy | settings restored before it runs
 WITH rows AS (
   SELECT DISTINCT ON (consumer, source, partition_key) consumer, source, partition_key, sequence, message_type

@@ -1,0 +1,80 @@
+import { randomInt } from 'node:crypto';
+import { Deadline } from '../../core/deadline.ts';
+import type { TransactionLimits } from '../../transaction/transaction.ts';
+import { type KeyLease, keyOf } from './keys.ts';
+import { type SettleStatements, settlingLimits, type Write, type Written } from './settle.ts';
+
+/** Limits of a worker's own changes to keys. Other keys' messages wait for those, so they wait for a lock only briefly. */
+export const keyLimits: TransactionLimits = { ...settlingLimits, lockMs: 1_000 };
+
+/** After a wait in vain, the time until a claim waits for the same lock again. */
+export const LOCK_REST_MS = 4_000;
+
+/** What an engine knows about locks on keys. */
+export interface LockStatements extends Pick<SettleStatements, 'write' | 'writeUnderKeys'> {
+  /** Those of the keys that another transaction has locked. It does not wait. */
+  lockedKeys(keys: readonly KeyLease[]): Promise<readonly KeyLease[]>;
+  /** True if a transaction was undone because it did not get a lock. */
+  isLockTimeout(error: unknown): boolean;
+}
+
+/** Resolves to undefined if the change did not get its locks. */
+export function unlessLocked(
+  engine: Pick<LockStatements, 'isLockTimeout'>,
+  change: Promise<Written>,
+): Promise<Written | undefined> {
+  return change.catch((error: unknown) => (engine.isLockTimeout(error) ? undefined : Promise.reject(error)));
+}
+
+const nothing: Write = async () => ({ rows: [] });
+
+/**
+ * Writes under keys that an application's `inbox.add` may keep locked for any time. If it does, the messages are written
+ * without their keys, and the locked keys are *owed*: they stay leased until a later claim of this process gives them back.
+ *
+ * That is safe, because no claim takes a leased key, and each claim reads the head again. If the process ends first, the
+ * key waits for its lease to expire, which costs no attempt.
+ */
+export class LockedKeys {
+  readonly #engine: LockStatements;
+  readonly #owed = new Map<string | undefined, KeyLease>();
+  #rest = Deadline.in(0);
+
+  constructor(engine: LockStatements) {
+    this.#engine = engine;
+  }
+
+  get owed(): boolean {
+    return this.#owed.size > 0;
+  }
+
+  /** `SettleStatements.writeUnderKeys`, in a transaction of its own. */
+  async write(keys: readonly KeyLease[], write: Write): Promise<Written> {
+    const written = await unlessLocked(this.#engine, this.#engine.writeUnderKeys(keys, write));
+    if (written) return written;
+    const { rows } = await this.#engine.write(write);
+    // Only the last of a key's messages carries the token that ends its lease.
+    for (const key of keys) if (key.lockToken || !this.#owed.has(keyOf(key))) this.#owed.set(keyOf(key), key);
+    this.#rest = Deadline.in(LOCK_REST_MS);
+    return { rows, nextTypes: await this.giveBack() };
+  }
+
+  /** Gives back the owed keys that are free, and returns the types now due in them. */
+  async giveBack(): Promise<readonly string[]> {
+    if (!this.owed) return [];
+    const owed = [...this.#owed.values()];
+    const locked = new Set((await this.#engine.lockedKeys(owed)).map(keyOf));
+    const free = owed.filter((key) => !locked.has(keyOf(key)));
+    // Overlapping adds can keep a key locked without a gap, so queue for one now and then.
+    const keys =
+      free.length === 0 && this.#rest.remainingMs() <= 0 ? [owed[randomInt(owed.length)] as KeyLease] : free;
+    if (keys.length === 0) return [];
+    const written = await unlessLocked(this.#engine, this.#engine.writeUnderKeys(keys, nothing));
+    if (!written) {
+      this.#rest = Deadline.in(LOCK_REST_MS);
+      return [];
+    }
+    for (const key of keys) if (this.#owed.get(keyOf(key)) === key) this.#owed.delete(keyOf(key));
+    return written.nextTypes;
+  }
+}
