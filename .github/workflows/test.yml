@@ -54,3 +54,4 @@ jobs:
         run: rm node_modules/.bin/node
       - run: npm test
       - run: npm run test:slow
+      - run: npm run test:isolation

@@ -1,0 +1,194 @@
+import { Deadline } from '../../../shared/core/deadline.ts';
+import { Rejected, Throttled } from '../../../shared/core/errors.ts';
+import type { NewInboxMessage } from '../../../shared/message/inbox-message.ts';
+import { State } from '../../../shared/message/message.ts';
+import { daysAgo } from '../../support/engine/values.ts';
+import { claimRequest } from '../../support/inbox-rows.ts';
+import type { Instance } from '../instance.ts';
+import { idOf, SOURCE } from '../rows.ts';
+import {
+  discard,
+  ended,
+  failed,
+  inInbox,
+  invokes,
+  type Operation,
+  pauseAndResume,
+  rolledBack,
+  signed,
+  TWO_CHUNKS,
+} from './operation.ts';
+
+const expired = { state: State.Processing, retry_count: 1, locked_until_utc: daysAgo(1) };
+
+export const inboxOperations: readonly Operation[] = [
+  // What stands at the front of key a.
+  {
+    name: 'requeue of a head that blocks its inbox key',
+    touches: ['inbox key a'],
+    given: [inInbox('blocker', 'a', { columns: failed })],
+    run: (it) => it.command({ command: 'requeue', ids: [idOf('blocker')] }),
+  },
+  {
+    name: 'a handler that stops blocking keys',
+    touches: ['inbox key a'],
+    given: [inInbox('skipped', 'a', { type: 'skip', columns: failed }), inInbox('behind', 'a')],
+    ...invokes('skip', { onFailedKey: 'skip' }),
+  },
+
+  // Handlers: the claims, the transaction with its adds and its mark, and each outcome.
+  {
+    name: 'a handler of a message with a key and one without',
+    touches: ['inbox key a', 'inbox id x', 'inbox lane'],
+    given: [inInbox('keyed', 'a'), inInbox('x')],
+    ...invokes('note', {}),
+  },
+  {
+    name: 'a batch handler',
+    touches: ['inbox key a', 'inbox keys a and b'],
+    given: ['a', 'a', 'b', undefined].map((key, place) => inInbox(`part ${place}`, key, { type: 'batch' })),
+    ...invokes('batch', { batched: true }),
+  },
+  {
+    name: 'a handler that finds an expired lease',
+    touches: ['inbox keys a and b'],
+    given: [
+      inInbox('fresh', 'a', { type: 'crash' }),
+      inInbox('killed', 'b', { type: 'crash', columns: expired }),
+    ],
+    ...invokes('crash', { batched: true }),
+  },
+  {
+    name: 'a handler that finds an outdated key',
+    touches: ['inbox keys a and b'],
+    given: [inInbox('foreign', 'a')],
+    prepare: ({ db, consumer }) =>
+      db.update('keys', { consumer, head_type: 'outdated' }, { partition_key: 'a' }),
+    ...invokes('outdated', {}),
+  },
+  {
+    name: 'a handler of key a that adds to key b',
+    touches: ['inbox key a', 'inbox keys a and b'],
+    given: [inInbox('debit', 'a', { type: 'debit' })],
+    ...invokes('debit', { handle: ({ inbox }) => inbox.add(note('debited', 'b')) }),
+  },
+  {
+    name: 'a handler of key b that adds to key a',
+    touches: ['inbox key a', 'inbox keys a and b'],
+    given: [inInbox('credit', 'b', { type: 'credit' })],
+    ...invokes('credit', { handle: ({ inbox }) => inbox.add(note('credited', 'a')) }),
+  },
+  {
+    name: 'a handler that fails and will retry',
+    touches: ['inbox key a'],
+    given: [inInbox('flaky', 'a', { type: 'flaky' })],
+    ...invokes('flaky', { handle: () => Promise.reject(new Error('Not now')) }),
+  },
+  {
+    name: 'a handler that rejects, with onFailed',
+    touches: ['inbox key a'],
+    given: [inInbox('bad', 'a', { type: 'bad' })],
+    ...invokes('bad', { handle: () => Promise.reject(new Rejected('Never')), onFailed: () => undefined }),
+  },
+  {
+    name: 'a handler that is throttled',
+    touches: ['inbox lane'],
+    given: [inInbox('eager', undefined, { type: 'eager' })],
+    ...invokes('eager', { handle: () => Promise.reject(new Throttled(3_600)) }),
+  },
+  {
+    name: 'a claim that is renewed and released',
+    touches: ['inbox key a'],
+    given: [inInbox('returned', 'a')],
+    async run(it) {
+      const { messages } = await it.inbox.claim(claimRequest({ consumer: it.consumer, messageType: 'note' }));
+      // Like a worker, it repeats a release that fails.
+      const release = () => it.inbox.release(messages);
+      await it.inbox.renew(messages, 120_000).finally(() => release().catch(release).catch(release));
+      it.wake('note');
+    },
+  },
+
+  // Messages that arrive.
+  {
+    name: 'inbox.add to keys a and b',
+    touches: ['inbox key a', 'inbox keys a and b', 'inbox id x'],
+    application: true,
+    run: (it) =>
+      it.transaction(({ inbox }) => inbox.add(to(it, [note('p', 'a'), note('q', 'b'), note('x')]))),
+  },
+  {
+    name: 'inbox.add that is rolled back',
+    touches: ['inbox key a', 'inbox id x'],
+    run: (it) => rolledBack(it, ({ inbox }) => inbox.add(to(it, [note('r', 'a'), note('x')]))),
+  },
+  {
+    name: 'inbox.add of two chunks, to keys b and a',
+    touches: ['inbox keys a and b'],
+    async run(it) {
+      const messages = [...Array(TWO_CHUNKS - 1).fill(note('q', 'b')), note('p', 'a')];
+      const results = await it.transaction(({ inbox }) => inbox.add(to(it, messages)));
+      return results.filter(({ added }) => added);
+    },
+  },
+  {
+    name: 'ingest to keys b and a',
+    touches: ['inbox key a', 'inbox keys a and b', 'inbox id x'],
+    run: (it) => it.ingest([note('x'), note('q', 'b'), note('i', 'a')]),
+  },
+  { name: 'ingest without keys', touches: ['inbox id x'], run: (it) => it.ingest([note('y'), note('x')]) },
+  { name: 'sqsConsumer', touches: ['receipt'], run: (it) => it.consume(note('record')) },
+
+  // Operators and maintenance.
+  // A claim skips a locked key and takes the next message, which no serial order would. So a command that answers for
+  // both is no fair test of serial order, and the two kinds are discarded apart.
+  {
+    name: 'discard of the inbox messages that have keys',
+    touches: ['inbox key a', 'inbox keys a and b'],
+    given: [inInbox('unwanted', 'b', { columns: failed })],
+    run: (it, given) =>
+      discard(
+        it,
+        given.filter(({ key }) => key),
+      ),
+  },
+  {
+    name: 'discard of an inbox message without a key',
+    touches: ['inbox id x'],
+    given: [inInbox('x', undefined, { columns: failed })],
+    run: (it) => discard(it, [inInbox('x')]),
+  },
+  {
+    name: 'requeue with a new payload in the inbox',
+    touches: ['inbox key a'],
+    given: [inInbox('garbled', 'a', { columns: failed })],
+    run: (it) => it.command({ command: 'requeue', ids: [idOf('garbled')], payload: '{"new":1}', ...signed }),
+  },
+  {
+    name: 'pause and resume of a type',
+    touches: ['inbox lane'],
+    run: (it) => pauseAndResume(it, { messageType: 'note', consumer: it.consumer }),
+  },
+  {
+    name: 'purge of the inbox',
+    touches: ['inbox id x'],
+    given: [inInbox('x', undefined, { columns: ended })],
+    run: (it) => it.command({ command: 'purge', from: 'inbox' }),
+  },
+  {
+    name: 'repair of a wrong inbox key',
+    touches: ['inbox key a'],
+    given: [inInbox('misplaced', 'a')],
+    prepare: ({ db }) => db.update('keys', { head_sequence: 0 }),
+    periodic: true,
+    run: async (it) => void (await it.maintenance.repairKeys(Deadline.in(100_000))),
+  },
+];
+
+function note(id: string, partitionKey?: string): NewInboxMessage {
+  return { source: SOURCE, id, messageType: 'note', payload: {}, ...(partitionKey && { partitionKey }) };
+}
+
+function to({ consumer }: Instance, messages: readonly NewInboxMessage[]): NewInboxMessage[] {
+  return messages.map((message) => ({ ...message, consumer }));
+}
