@@ -29,6 +29,12 @@ it("migrate --function prints the function's report", async () => {
   expect({ code, stdout }).toEqual({ code: 0, stdout: 'applied: step 1 tables\n' });
 });
 
+it("migrate --function prints the function's warnings, and names the options that it ignores", async () => {
+  functions['warning'] = async () => ({ ...report, warnings: ['A second installation.'] });
+  const { stderr } = await cli(['migrate', '--function', 'warning', '--ca', 'root.crt'], lambda.env);
+  expect(stderr).toMatch(/^--ca has no effect with --function.*\nWarning: A second installation\.\n$/);
+});
+
 it('migrate is refused by the maintain function, which runs no cycle', async () => {
   const { code, stderr } = await cli(['migrate', '--check', '--function', 'maintain'], lambda.env);
   expect(stderr).toContain('but is "migrate"');

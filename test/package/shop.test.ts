@@ -86,7 +86,7 @@ it('relaybox local shows a bug by its stack, reloads the fix, and runs a repaire
   await relaybox('requeue', failedId, '--payload', 'fixed.json', '--reason', 'typo', '--yes');
   await emails('A2').toEqual(['On its way', 'We only sell tea']);
   expect(await query(database, 'SELECT order_id FROM invoices ORDER BY 1')).toEqual(['A1', 'A2']);
-  expect(output.text).not.toMatch(/migration step|node_modules/);
+  expect(output.text).not.toMatch(/migration step|node_modules|RelayboxWarning/);
 
   child.kill('SIGINT');
   expect(await ended).toBe(0);

@@ -1,6 +1,13 @@
 import { X509Certificate } from 'node:crypto';
+import { rootCertificates } from 'node:tls';
 import { expect, test } from 'vitest';
 import { trustedCertificates } from '../../../../shared/engines/common/tls.ts';
+import { unavailable } from '../../../../shared/engines/sqlserver/driver/connection-errors.ts';
+import {
+  poolConfig,
+  resolveSettings,
+} from '../../../../shared/engines/sqlserver/driver/connection-settings.ts';
+import { watchWarnings } from '../../../support/warnings.ts';
 
 const YEAR_MS = 365 * 86_400_000;
 
@@ -23,4 +30,14 @@ test('the roots of RDS that are bundled stay valid for a year and more, each kin
   for (const [region, kinds] of regions) {
     expect([...kinds].sort(), region).toEqual(['ECC384', 'RSA2048', 'RSA4096']);
   }
+});
+
+test('on SQL Server, a root without TLS gives a warning, and an untrusted root names the option', async () => {
+  const warnings = watchWarnings();
+  const ca = rootCertificates[0] ?? '';
+  await poolConfig(resolveSettings({ url: 'sqlserver://u:p@127.0.0.1/d?encrypt=true' }), { ca });
+  expect(warnings()).toEqual([]);
+  await poolConfig(resolveSettings({ url: 'sqlserver://u:p@127.0.0.1/d' }), { ca });
+  expect(warnings()).toEqual([expect.stringContaining('has no effect')]);
+  expect(unavailable(new Error('Failed to connect - self-signed certificate')).message).toContain('--ca');
 });
