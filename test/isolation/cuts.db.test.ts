@@ -20,7 +20,7 @@ const REFUSALS = 2;
 afterAll(dropStages);
 
 for (const operation of sample(operations, 3)) {
-  test.concurrent(`${operation.name} loses its connection`, async ({ expect }) => {
+  test.concurrent(`${operation.name} loses its connection`, { timeout: 600_000 }, async ({ expect }) => {
     expect(await onStage((stage) => faultsOf(stage, operation))).toEqual([]);
   });
 }
@@ -47,8 +47,7 @@ async function run(stage: Stage, operation: Operation, steps: number, cut: Cut, 
   const play = await Play.begin(stage, [operation]);
   const actor = play.actors[0] as Actor;
   const { gate } = actor;
-  await play.turn(actor, steps);
-  if (actor.answer !== undefined || actor.requests.length < steps) return void (await play.finish());
+  if (!(await play.turn(actor, steps))) return void (await play.finish());
 
   const before = await messagesIn(db);
   if (cut === 'lost answer') {
@@ -89,8 +88,10 @@ function differences(ending: Ending, uncut: Ending, mayCost: readonly string[]):
   const faults = charged.map(({ name, attempts }) => `charged: ${name} has used ${attempts} attempts`);
   // A message that was charged for the cut waits for its retry, and so do the messages that depend on it.
   if (ending.messages.some(({ name, waits }) => waits && mayCost.includes(name))) return faults;
-  const [states, usual] = [ending, uncut].map(({ messages }) =>
-    messages.map(({ name, state }) => `${name} ${state}`).join(),
+  const [states, usual] = [ending, uncut].map(({ messages, done }) =>
+    messages
+      .map(({ box, name, state }) => `${name} ${state}${done[box].includes(name) ? ' and done' : ''}`)
+      .join(),
   );
   return states === usual ? faults : [...faults, `ends differently: ${states} in place of ${usual}`];
 }

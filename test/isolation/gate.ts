@@ -40,9 +40,9 @@ export class Gate {
     return gate;
   }
 
-  /** True if a request waits at the gate. */
-  get holding(): boolean {
-    return this.#held.length > 0;
+  /** The bytes of the oldest request that waits at the gate, as text. */
+  get next(): string | undefined {
+    return this.#held[0] && Buffer.concat(this.#held[0].request).toString('latin1');
   }
 
   /** The requests that the server has not answered yet. */
@@ -57,17 +57,15 @@ export class Gate {
 
   open(): void {
     this.#closed = false;
-    while (this.holding) this.pass();
+    while (this.#held.length > 0) this.pass();
   }
 
-  /** Lets the oldest request through, and returns its bytes as text. */
-  pass(): string {
+  /** Lets the oldest request through. */
+  pass(): void {
     const link = this.#held.shift();
     if (!link) throw new Error('No request waits at the gate');
-    const request = Buffer.concat(link.request.splice(0));
     link.state = 'sent';
-    link.server.write(request);
-    return request.toString('latin1');
+    link.server.write(Buffer.concat(link.request.splice(0)));
   }
 
   /** Drops the server's answers until `cut`. */

@@ -25,7 +25,7 @@ const workers = operations.filter(({ worker }) => worker);
 afterAll(dropStages);
 
 for (const worker of sample(workers, 1)) {
-  test.concurrent(`${worker.name} meets a lock that stays`, async ({ expect }) => {
+  test.concurrent(`${worker.name} meets a lock that stays`, { timeout: 600_000 }, async ({ expect }) => {
     expect(await onStage((stage) => faultsOf(stage, withBystander(worker)))).toEqual([]);
   });
 }
@@ -36,11 +36,10 @@ async function faultsOf(stage: Stage, worker: Operation): Promise<string[]> {
   const heldUp = new Set<string>();
   for (const holder of operations.filter((other) => other.application && meet(other, worker))) {
     const beforeCommit = (await requestsOf(stage, holder)) - 1;
-    for (let steps = 0, answered = false; !answered; steps++) {
+    for (let steps = 0, inside = true; inside; steps++) {
       const play = await Play.begin(stage, [worker, holder], INVOCATION_MS);
       const [working, holding] = play.actors as [Actor, Actor];
-      await play.turn(working, steps);
-      answered = working.answer !== undefined || working.requests.length < steps;
+      inside = await play.turn(working, steps);
       await play.turn(holding, beforeCommit);
       const hasLocks = holding.gate.unanswered === 0;
       await play.turn(working);
@@ -101,7 +100,8 @@ function withBystander(operation: Operation): Operation {
 async function requestsOf(stage: Stage, operation: Operation): Promise<number> {
   const play = await Play.begin(stage, [operation]);
   const actor = play.actors[0] as Actor;
-  while (actor.answer === undefined) await play.turn(actor, 1);
+  let requests = 1;
+  while (await play.turn(actor, 1)) requests++;
   await play.finish();
-  return actor.requests.length;
+  return requests;
 }

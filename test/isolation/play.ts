@@ -8,7 +8,7 @@ import { arrange, type Given, messagesIn, named, overdue } from './rows.ts';
 import type { Stage } from './stage.ts';
 
 /** The server is asked about locks if it has not answered by then. This sets the pace, and decides no result. */
-const ASK_AFTER_MS = 4;
+const ASK_AFTER_MS = 10;
 
 /** A wake for a later time than this is no better than a sweep. */
 const SWEEP_SECONDS = 59;
@@ -18,8 +18,6 @@ export interface Actor {
   readonly operation: Operation;
   readonly gate: Gate;
   readonly instance: Instance;
-  /** The requests that it has made. */
-  readonly requests: string[];
   /** Set when the operation has returned or thrown. */
   answer?: string;
   error?: string;
@@ -60,13 +58,19 @@ export class Play {
     this.scene = { db, consumer: randomUUID(), handlers, invocationMs, published: [] };
   }
 
-  /** Lets an actor make up to `steps` requests. Returns earlier if it ends, waits for a lock, or starts to poll. */
-  async turn(actor: Actor, steps = Infinity): Promise<void> {
-    const from = actor.requests.length;
-    await this.quiet();
-    while ((await this.#hasRequest(actor)) && steps-- > 0 && !polls(actor.requests.slice(from))) {
-      actor.requests.push(named(actor.gate.pass()));
+  /**
+   * Lets an actor make requests until it ends, waits for a lock, starts to poll, or has made `steps` of them.
+   * @returns true if the limit stopped it inside its operation
+   */
+  async turn(actor: Actor, steps = Infinity): Promise<boolean> {
+    const made: string[] = [];
+    for (;;) {
       await this.quiet();
+      const request = await this.#nextRequest(actor);
+      if (request === undefined || polls(made)) return false;
+      if (made.length === steps) return actor.answer === undefined;
+      made.push(named(request));
+      actor.gate.pass();
     }
   }
 
@@ -111,13 +115,7 @@ export class Play {
   }
 
   #start(operation: Operation, gate: Gate): void {
-    const actor: Actor = {
-      operation,
-      gate,
-      instance: new Instance(gate.url, this.scene),
-      requests: [],
-      ended: false,
-    };
+    const actor: Actor = { operation, gate, instance: new Instance(gate.url, this.scene), ended: false };
     this.actors.push(actor);
     gate.onChange = () => this.#changed.resolve(true);
     gate.close();
@@ -133,10 +131,10 @@ export class Play {
       });
   }
 
-  /** Waits for the actor's next request. False if it has ended or is blocked. */
-  async #hasRequest(actor: Actor): Promise<boolean> {
-    while (!actor.gate.holding && !actor.ended && actor.gate.unanswered === 0) await this.#change();
-    return actor.gate.holding;
+  /** Waits for the actor's next request. Undefined if it has ended or is blocked. */
+  async #nextRequest(actor: Actor): Promise<string | undefined> {
+    while (actor.gate.next === undefined && !actor.ended && actor.gate.unanswered === 0) await this.#change();
+    return actor.gate.next;
   }
 
   /** Resolves to true when something happens, or to false after `ms`. */
@@ -148,7 +146,7 @@ export class Play {
   }
 }
 
-/** True if the last two requests repeat the two before them. */
+/** True if the last two requests repeat the two before them, apart from their tokens. */
 function polls(requests: readonly string[]): boolean {
   return requests.length >= 4 && requests.at(-1) === requests.at(-3) && requests.at(-2) === requests.at(-4);
 }

@@ -20,7 +20,6 @@ export function brokenPromises({ messages, done }: Ending): string[] {
   for (const [key, ofKey] of Map.groupBy(messages, ({ box, key, name }) => `${box} ${key ?? name}`)) {
     const sent = ofKey.filter(({ box, name }) => done[box].includes(name));
     const places = sent.map(({ box, name }) => done[box].indexOf(name));
-    // A message that is requeued after its key has moved on loses its place, as the guarantees say.
     if (places.some((place, at) => place < (places[at - 1] ?? 0))) broken.push(`out of order: ${key}`);
   }
   return broken;

@@ -1,7 +1,7 @@
 /** The rows that a schedule starts with, and those that it ends with. */
 import { messageId } from '../../shared/message/id.ts';
 import { State } from '../../shared/message/message.ts';
-import type { Columns } from '../support/engine/gateway.ts';
+import type { Columns, Row } from '../support/engine/gateway.ts';
 import type { EngineDatabase } from '../support/engine/test-engine.ts';
 import { secondsFromNow } from '../support/engine/values.ts';
 
@@ -87,7 +87,7 @@ export async function messagesIn(db: EngineDatabase): Promise<Seen[]> {
     postgres: `SELECT message_type AS type FROM ${db.tables.inboxLanes} WHERE throttled_until_utc IS NOT NULL`,
     sqlserver: `SELECT [MessageType] AS [type] FROM ${db.tables.inboxLanes} WHERE [ThrottledUntilUtc] IS NOT NULL`,
   });
-  const seen = [...inbox, ...outbox].map((row: Record<string, unknown>): Seen => {
+  const seen = [...inbox, ...outbox].map((row: Partial<Row<'inbox'>>): Seen => {
     const inInbox = 'lost_leases' in row;
     const expired = Date.parse(String(row.locked_until_utc)) < Date.now() - FAR_MS;
     return {

@@ -97,6 +97,22 @@ export const inboxOperations: readonly Operation[] = [
     ...invokes('eager', { handle: () => Promise.reject(new Throttled(3_600)) }),
   },
   {
+    name: 'a handler with a rate',
+    touches: ['inbox lane'],
+    given: [inInbox('metered', undefined, { type: 'metered' })],
+    ...invokes('metered', { rate: { max: 100, perSeconds: 3_600 } }),
+  },
+  {
+    name: 'an outage of a type that begins and ends',
+    touches: ['inbox lane'],
+    async run(it) {
+      const lane = { consumer: it.consumer, messageType: 'note' };
+      await it.inbox.markUnavailable(lane, { failures: 1, reason: 'Down', retryInSeconds: 3_600 });
+      await it.inbox.markAvailable(lane);
+      it.wake('note');
+    },
+  },
+  {
     name: 'a claim that is renewed and released',
     touches: ['inbox key a'],
     given: [inInbox('returned', 'a')],
@@ -174,6 +190,26 @@ export const inboxOperations: readonly Operation[] = [
     touches: ['inbox id x'],
     given: [inInbox('x', undefined, { columns: ended })],
     run: (it) => it.command({ command: 'purge', from: 'inbox' }),
+  },
+  {
+    name: 'purge of the receipts',
+    touches: ['receipt'],
+    run: (it) => it.command({ command: 'purge', from: 'receipts', olderThanDays: 0, allowDuplicates: true }),
+  },
+  {
+    name: 'repair of a row that another program ended',
+    touches: ['inbox id x'],
+    given: [inInbox('x', undefined, { columns: { state: State.Processed } })],
+    periodic: true,
+    run: async (it) => void (await it.maintenance.normalise()),
+  },
+  {
+    name: 'repair of a missing inbox key',
+    touches: ['inbox keys a and b'],
+    given: [inInbox('keyless', 'b')],
+    prepare: ({ db }) => db.remove('keys', { partition_key: 'b' }),
+    periodic: true,
+    run: async (it) => void (await it.maintenance.repairKeys(Deadline.in(100_000))),
   },
   {
     name: 'repair of a wrong inbox key',
