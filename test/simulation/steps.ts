@@ -105,6 +105,16 @@ export const STEPS = {
     fields: { to, type, keys, count: oneOf(1, 1, 2, 6), inHandler: oneOf(...IN_HANDLER.slice(1)) },
     run: (fields, world, deployment) => send(world, deployment, fields),
   }),
+  'send a mix to the consumer': kind({
+    weight: 2,
+    fields: {
+      to,
+      keys: oneOf(1, 3),
+      count: oneOf(6, 25),
+      inHandler: oneOf('throws', ...IN_HANDLER.slice(1)),
+    },
+    run: (fields, world, deployment) => send(world, deployment, { ...fields, type: CONSUMED, mixed: true }),
+  }),
   'send a crash beside slow work': kind({
     weight: 1,
     fields: { type, beside: inboxType },
