@@ -37,6 +37,8 @@ export function claimStatements(
     // These tables have no locks, so no key is skipped.
     leaseKeys: remote('leaseKeys', (query) => ({ leased: server.leaseKeys(query), skipped: [] })),
     leaseLockedKey: async () => [],
+    lockedKeys: async () => [],
+    isLockTimeout: () => false,
     claimHeads: remote('claimHeads', (query, keys) => server.claimHeads(query, keys)),
     claimFollowers: remote('claimFollowers', (query) => server.claimFollowers(query)),
     takeProbe: remote('takeProbe', (lane, holdMs) => server.takeProbe(lane, holdMs)),

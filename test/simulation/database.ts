@@ -3,6 +3,7 @@ import type { SqlExecutor } from '../../shared/core/executor.ts';
 import { methodsOf } from '../../shared/core/methods.ts';
 import { within } from '../../shared/core/time-limit.ts';
 import { Claimer } from '../../shared/inbox/store/claim.ts';
+import { LockedKeys } from '../../shared/inbox/store/locked-keys.ts';
 import type { FullInboxStore } from '../../shared/inbox/store/store.ts';
 import type { Engine, EngineConnections } from '../../shared/lambda/runtime/engine.ts';
 import type { CancelResult, OutboxRow } from '../../shared/message/message.ts';
@@ -120,7 +121,8 @@ export function simulatedEngine(world: World, process: Process): Engine<Simulate
     inbox: {
       ...(remote('inbox', inbox) as unknown as FullInboxStore<SimulatedTx>),
       claim(request) {
-        const claimer = claimers.get(request.messageType) ?? new Claimer(statements);
+        const claimer =
+          claimers.get(request.messageType) ?? new Claimer(statements, new LockedKeys(statements));
         claimers.set(request.messageType, claimer);
         return claimer.claim(request);
       },
