@@ -80,6 +80,8 @@ interface Kind {
   readonly bookmark: Bookmark;
   /** Until then, by `performance.now()`, a batch handler looks here only if the other kind has nothing. */
   restsUntil: number;
+  /** Its last look found a message that must run alone. A busy worker gives that back, and claims again once it is idle. */
+  foundAlone: boolean;
 }
 
 /** Claims the messages of one lane. */
@@ -89,7 +91,7 @@ export class Claimer {
   readonly #locked: LockedKeys;
   /** The first kind may fill the whole batch, so they take turns. */
   readonly #kinds = [false, true].map(
-    (keyed): Kind => ({ keyed, bookmark: new Bookmark(), restsUntil: -Infinity }),
+    (keyed): Kind => ({ keyed, bookmark: new Bookmark(), restsUntil: -Infinity, foundAlone: false }),
   );
   /** The last claim filled a batch. */
   #busy = false;
@@ -156,9 +158,10 @@ export class Claimer {
     this.#noted = { until: at + NOTE_EVERY_MS, policy };
   }
 
-  /** The kinds in the order of this claim. One that rests comes last. */
+  /** The kinds in the order of this claim. One with a message that must run alone comes first, and one that rests last. */
   #inTurn(): Kind[] {
-    return this.#kinds.reverse().toSorted((a, b) => Number(rests(a)) - Number(rests(b)));
+    const place = (kind: Kind): number => (kind.foundAlone ? -1 : Number(rests(kind)));
+    return this.#kinds.reverse().toSorted((a, b) => place(a) - place(b));
   }
 
   async #batch(request: Omit<ClaimQuery, 'joining'>, taken: Taken, kinds: readonly Kind[]): Promise<void> {
@@ -175,6 +178,7 @@ export class Claimer {
       const { rows } = await (request.probing ? look() : kind.bookmark.claim(look));
       const restMs = Math.min(MAX_REST_MS, (performance.now() - began) * REST_FACTOR);
       kind.restsUntil = rows.length === 0 && this.#busy ? began + restMs : -Infinity;
+      kind.foundAlone = taken.alone;
     }
   }
 

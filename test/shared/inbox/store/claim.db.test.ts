@@ -53,3 +53,22 @@ it('probes reach keyed and unkeyed messages, although each runs in a new process
   }
   expect(probed).toEqual(expect.arrayContaining([null, 'k']));
 });
+
+it.each([
+  ['an unkeyed', null, (n: number) => `k${n}`],
+  ['a keyed', 'lost', () => null],
+])('%s message that lost its lease and was given back comes before a backlog', async (_, own, other) => {
+  const request = claimRequest({ limit: 1 });
+  await db.inbox.ingest([inboxRow({ externalMessageId: 'lost', partitionKey: own })]);
+  await db.inbox.claim(request);
+  await db.expireInboxLeases();
+  const { inbox } = db.instance();
+  const first = await inbox.claim(request);
+  await inbox.release(first.messages);
+  await db.inbox.ingest([1, 2].map((n) => inboxRow({ partitionKey: other(n) })));
+  for (let turn = 0; turn < 2; turn++) {
+    const claim = await inbox.claim(request);
+    expect(claim).toMatchObject({ alone: true, messages: [{ externalMessageId: 'lost' }] });
+    await inbox.release(claim.messages);
+  }
+});
