@@ -28,11 +28,11 @@ const vouched = new Set<number>();
 const MAX_VOUCHED = 100_000;
 
 /**
- * True for a number that looks like a 64-bit id after `JSON.parse`. A round quantity such as 1.5e18 does not, and
- * neither does a number that JSON writes with an exponent.
+ * True for a number that looks like a 64-bit id after `JSON.parse`. A round quantity such as 1.5e18 does not. Neither
+ * does a time in nanoseconds that was made from the 13 digits of `Date.now()`, or a number that JSON writes with an exponent.
  */
 export function looksRounded(value: number): boolean {
-  return isLarge(value) && /^-?\d{12,}[1-9]0*$/.test(String(value)) && !vouched.has(value);
+  return isLarge(value) && /^-?\d{13,}[1-9]0*$/.test(String(value)) && !vouched.has(value);
 }
 
 function vouchFor(value: number): void {

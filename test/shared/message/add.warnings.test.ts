@@ -28,6 +28,8 @@ it('does not warn about quantities, bigints, or what only looks like a Buffer', 
   const numbers = [
     Number.MAX_SAFE_INTEGER,
     1e18,
+    // A time in nanoseconds, from `Date.now()`.
+    1_798_279_599_123 * 1e6,
     1.5e20,
     6.02214076e23,
     Number.MAX_VALUE,
