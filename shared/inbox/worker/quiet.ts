@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { EventEmitter, once } from 'node:events';
+import { Deadline, type Instant, instant, since } from '../../core/deadline.ts';
 
 const seats = new AsyncLocalStorage<Seat>();
 
@@ -10,8 +11,11 @@ const seats = new AsyncLocalStorage<Seat>();
  * | state    | who may claim                               | what ends it                                      |
  * |----------|---------------------------------------------|---------------------------------------------------|
  * | shared   | every seat                                  | a claim finds such a message                      |
- * | draining | the first seat in line, once the others end | the last seat in line makes its claim             |
+ * | draining | the first seat in line, once the others end | the last seat in line has had its turn            |
  * | alone    | no seat                                     | the message's outcome is written                  |
+ *
+ * A kill leaves many such messages, and each wait for quiet takes as long as a neighbour's slowest job. So a seat's turn
+ * lasts as long as it has waited, unless it runs out of such messages first.
  */
 export class Quiet {
   /** The seats that gave such a message back, in order, each with the message's type. */
@@ -28,6 +32,9 @@ export class Seat {
   /** This seat's share of `Quiet.claims`. */
   #claims = 0;
   #hasClaimed = false;
+  #inLineSince: Instant | undefined;
+  /** Set once its turn in the line has begun. */
+  #turn: Deadline | undefined;
 
   constructor(quiet = new Quiet()) {
     this.#quiet = quiet;
@@ -62,12 +69,17 @@ export class Seat {
    */
   admit(messageType: string, alone: boolean): boolean {
     const crowded = alone && this.#quiet.claims > 1;
-    if (crowded) this.#quiet.line.set(this, messageType);
-    else {
-      this.#quiet.alone = alone;
-      this.leaveLine();
-    }
+    if (crowded) this.#inLineSince ??= instant();
+    else this.#quiet.alone = alone;
+    if (crowded || (alone && this.#turnGoesOn())) this.#quiet.line.set(this, messageType);
+    else this.leaveLine();
     return !crowded;
+  }
+
+  #turnGoesOn(): boolean {
+    if (this.#inLineSince === undefined) return false;
+    this.#turn ??= Deadline.in(since(this.#inLineSince));
+    return this.#turn.remainingMs() > 0;
   }
 
   /** Call it once the claim's outcomes are written. */
@@ -79,6 +91,8 @@ export class Seat {
   }
 
   leaveLine(): void {
+    this.#inLineSince = undefined;
+    this.#turn = undefined;
     if (this.#quiet.line.delete(this)) this.#quiet.changes.emit('change');
   }
 
