@@ -4,6 +4,7 @@ import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
 import { expect, test } from 'vitest';
 import { readSettings } from '../../../infra/context.ts';
 import { Database, Relaybox } from '../../../infra/index.ts';
+import { theApp } from '../../support/infra/the-app.ts';
 
 const [ca] = rootCertificates;
 
@@ -79,4 +80,11 @@ test('the app reads its settings as the AWS console shows them', () => {
     vpcId: 'vpc-1',
     subnetIds: ['subnet-1', 'subnet-2'],
   });
+});
+
+test("the ready-made app names an existing database's settings if it creates a new one", () => {
+  const warnings = (context: Record<string, unknown>) =>
+    Annotations.fromStack(theApp(context)).findWarning('*', Match.stringLikeRegexp('have no effect'));
+  expect(warnings({ 'relaybox:databaseHost': 'db.internal' })).toHaveLength(1);
+  expect(warnings({})).toEqual([]);
 });
