@@ -100,20 +100,19 @@ export class JobRunner<Payload, Tx> {
     return this.#allCommitted;
   }
 
-  /** True if nothing more may start, however much time is left. */
+  /** True if the process, the database or the service has stopped, which may be why a batch failed. */
   #stopped(): boolean {
-    const { throttle, watch } = this.#lane;
     if (this.#settings.signal.aborted || this.#run.unavailable !== undefined) return true;
-    return throttle.held || watch.outages !== this.#source.claim.outages;
+    return this.#lane.watch.outages !== this.#source.claim.outages;
   }
 
   #mayGoOn(): boolean {
-    return (
-      !this.#stopped() && this.#run.fits(this.#source.claim.leftMs(), this.#lane.durations.slowestMs ?? 0)
-    );
+    const { throttle, durations } = this.#lane;
+    if (this.#stopped() || throttle.held) return false;
+    return this.#run.fits(this.#source.claim.leftMs(), durations.slowestMs ?? 0);
   }
 
-  /** If the halving ran out of time or of starts, the same batch would fail again. So its messages come back one by one. */
+  /** If time, the rate or a hold ended the halving, the same batch would fail again. So its messages come back one by one. */
   #giveBack(messages: readonly ClaimedInboxMessage[]): void {
     if (this.#stopped() || this.#unexplained === undefined) this.#lane.settler.release(messages);
     else this.#separate(messages, this.#unexplained);
