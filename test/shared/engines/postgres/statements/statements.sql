@@ -28,11 +28,12 @@ WITH given AS (
     "delaySeconds" pg_catalog.float8, "sendAt" pg_catalog.timestamptz, "maxRetries" integer)
 ), keys AS MATERIALIZED (
   SELECT DISTINCT pg_catalog.hashtextextended("partitionKey", pg_catalog.hashtextextended(destination, 0)) AS key
-  FROM given WHERE "partitionKey" IS NOT NULL ORDER BY 1
+  FROM pg_catalog.json_to_recordset($2::pg_catalog.text::pg_catalog.json) AS (destination pg_catalog.text, "partitionKey" pg_catalog.text)
+  ORDER BY 1
 ), locked AS MATERIALIZED (
   SELECT pg_catalog.pg_advisory_xact_lock(key) FROM keys
 ), numbered AS MATERIALIZED (
-  SELECT *, CASE WHEN pg_catalog.pg_current_xact_id() IS NOT NULL THEN pg_catalog.nextval($2::pg_catalog.text::pg_catalog.regclass) END AS sequence
+  SELECT *, CASE WHEN pg_catalog.pg_current_xact_id() IS NOT NULL THEN pg_catalog.nextval($3::pg_catalog.text::pg_catalog.regclass) END AS sequence
   FROM given WHERE (SELECT pg_catalog.count(*) FROM locked) IS NOT NULL
 )
 INSERT INTO "public"."outbox_messages" (id, destination, message_type, payload, headers, correlation_id, partition_key,
