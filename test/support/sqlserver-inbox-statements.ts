@@ -3,6 +3,7 @@ import type { DatabaseResult, InboxDatabase } from '../../shared/engines/sqlserv
 import { claimFollowers, claimUnkeyed } from '../../shared/engines/sqlserver/inbox/claim.ts';
 import { lockedKeys } from '../../shared/engines/sqlserver/inbox/keys.ts';
 import { keyLeases } from '../../shared/engines/sqlserver/inbox/lease-keys.ts';
+import { renewWithoutKey } from '../../shared/engines/sqlserver/inbox/renew.ts';
 import { sqlServerInboxStore } from '../../shared/engines/sqlserver/inbox/store.ts';
 import { recordCycle, sqlServerOperations } from '../../shared/engines/sqlserver/operations/operations.ts';
 import { hintedDatabase } from '../../shared/engines/sqlserver/plan-hints.ts';
@@ -126,6 +127,9 @@ export async function inboxStatements(names = usualNames): Promise<readonly Sent
   }
   await run('find locked keys', () => lockedKeys(hintedDatabase(database, names), names, [keyed]));
   await run('renew', () => store.renew([plain, keyed], 1000));
+  await run('renew without the key', () =>
+    renewWithoutKey(hintedDatabase(database, names), names, keyed, 1000),
+  );
   await run('receive', () =>
     store.receive(transaction, { consumer: MARK, source: MARK, externalMessageId: MARK }),
   );

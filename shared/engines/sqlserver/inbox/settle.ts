@@ -1,22 +1,19 @@
 import type { SqlExecutor } from '../../../core/executor.ts';
 import type { DriverRow } from '../../../core/values.ts';
 import { keyLeasesOf } from '../../../inbox/store/keys.ts';
-import { type FailureRow, KEPT_ATTEMPTS, settlingLimits, type Write } from '../../../inbox/store/settle.ts';
+import { type FailureRow, KEPT_ATTEMPTS, type Write } from '../../../inbox/store/settle.ts';
 import type { ClaimedInboxMessage, Marked } from '../../../inbox/store/store.ts';
-import { inTransaction } from '../../../transaction/in-transaction.ts';
 import { digestOf } from '../digest.ts';
-import { retried } from '../driver/connection-errors.ts';
-import type { InboxDatabase } from '../driver/database.ts';
 import { besides, writing } from '../hints.ts';
 import type { Names } from '../names.ts';
 import { idText, iso, later, now } from '../sql.ts';
-import { distinctKeys, lockKeys, underKey, underKeys } from './keys.ts';
+import { distinctKeys, underKey, underKeys } from './keys.ts';
 
 /**
  * Guards every write after a claim. The time is the start of the statement. If the statement then waits for another
  * claim's lock, that claim has changed the token.
  */
-function fence(token: string): string {
+export function fence(token: string): string {
   return `i.[LockToken] = ${token} AND ${besides(`i.[State] = 1 AND i.[LockedUntilUtc] > ${now}`)}`;
 }
 
@@ -110,31 +107,4 @@ INNER LOOP JOIN ${names.inbox} AS i ${writing} ON i.[Id] = a.[id]
 WHERE ${fence('a.[token]')}`;
   const leases = messages.map(({ rowId, lockToken }) => ({ id: rowId, token: lockToken }));
   return (executor) => executor.query(text, [JSON.stringify(leases)]);
-}
-
-/** Extends leases under their keys' locks, and returns the `id` of each. No head changes, so no key is refreshed. */
-export async function renew(
-  database: InboxDatabase,
-  names: Names,
-  messages: readonly ClaimedInboxMessage[],
-  leaseMs: number,
-): Promise<readonly DriverRow[]> {
-  const rows = `OPENJSON(@p1) WITH ([id] UNIQUEIDENTIFIER, [token] UNIQUEIDENTIFIER) AS a
-INNER LOOP JOIN ${names.inbox} AS i ${writing} ON i.[Id] = a.[id]`;
-  const text = `
-UPDATE i SET [LockedUntilUtc] = ${later('@p2')}
-OUTPUT ${idText('inserted.[Id]')} AS [id]
-FROM ${rows}
-WHERE ${fence('a.[token]')};
-UPDATE k SET [LockedUntilUtc] = i.[LockedUntilUtc]
-FROM ${rows}
-INNER LOOP JOIN ${names.keys} AS k ${writing} ON k.[KeyDigest] = i.[KeyDigest]
-WHERE ${fence('a.[token]')} AND k.[LockToken] = a.[token]`;
-  const leases = JSON.stringify(messages.map(({ rowId, lockToken }) => ({ id: rowId, token: lockToken })));
-  const keys = distinctKeys(messages).map(({ key }) => ({ key }));
-  const extend = async (executor: SqlExecutor) => {
-    await executor.query(lockKeys(names), [JSON.stringify(keys)]);
-    return (await executor.query(text, [leases, leaseMs])).rows;
-  };
-  return await retried(() => inTransaction(database, settlingLimits, extend));
 }

@@ -21,7 +21,8 @@ import {
 import { keyLeases } from './lease-keys.ts';
 import { limitStatements } from './limits.ts';
 import { receipts } from './receipts.ts';
-import { failing, markProcessed, releasing, renew } from './settle.ts';
+import { renew } from './renew.ts';
+import { failing, markProcessed, releasing } from './settle.ts';
 
 /** The inbox on SQL Server. */
 export function sqlServerInboxStore<Tx>(

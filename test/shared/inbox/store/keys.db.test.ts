@@ -216,21 +216,18 @@ describe('a wrong key row is repaired', () => {
   });
 });
 
-test.runIf(engine.name === 'postgres')(
-  'a renewal does not wait for a handler that has added a message to its own key',
-  async () => {
-    await db.clear();
-    await db.inbox.ingest([inboxRow({ partitionKey: 'k' })]);
-    const { messages } = await db.inbox.claim(claimRequest());
-    const handling = await db.inbox.begin({ idleMs: 60_000, lockMs: 60_000, statementMs: 60_000 });
-    await db.inbox.add(handling, [inboxRow({ externalMessageId: 'next', partitionKey: 'k' })]);
-    try {
-      expect(await db.inbox.renew(messages, 600_000)).toEqual([]);
-      await db.inbox.markProcessed(handling, messages[0]);
-      await handling.commit();
-    } finally {
-      await handling.rollback();
-    }
-    expect((await db.inbox.claim(claimRequest())).messages).toMatchObject([{ externalMessageId: 'next' }]);
-  },
-);
+test('a renewal does not wait for a handler that has added a message to its own key', async () => {
+  await db.clear();
+  await db.inbox.ingest([inboxRow({ partitionKey: 'k' })]);
+  const { messages } = await db.inbox.claim(claimRequest());
+  const handling = await db.inbox.begin({ idleMs: 60_000, lockMs: 60_000, statementMs: 60_000 });
+  await db.inbox.add(handling, [inboxRow({ externalMessageId: 'next', partitionKey: 'k' })]);
+  try {
+    expect(await db.inbox.renew(messages, 600_000)).toEqual([]);
+    await db.inbox.markProcessed(handling, messages[0]);
+    await handling.commit();
+  } finally {
+    await handling.rollback();
+  }
+  expect((await db.inbox.claim(claimRequest())).messages).toMatchObject([{ externalMessageId: 'next' }]);
+});
