@@ -78,3 +78,19 @@ export function warnOfMissingPart(id: unknown): void {
     `A message's id has "${found[0]}" in place of a value. Different messages can then share an id, and all but the first are dropped. Build the id from fields that every message has.`,
   );
 }
+
+/** One real id in a hundred may look rounded by chance. This many in a row, from a process's first, do not. */
+const ROUNDED_IN_A_ROW = 3;
+let roundedIds: Set<string> | undefined = new Set();
+
+/** `String(event.id)` hides that `JSON.parse` has rounded a 64-bit id. */
+export function warnOfRoundedIds(id: unknown): void {
+  if (!roundedIds || typeof id !== 'string' || !/^\d{18,20}$/.test(id)) return;
+  if (String(Number(id)) !== id) roundedIds = undefined;
+  else if (looksRounded(Number(id)) && roundedIds.add(id).size === ROUNDED_IN_A_ROW) {
+    roundedIds = undefined;
+    warnOnce(
+      "The ids of messages look like 64-bit integers that were rounded. Different messages can then share an id, and all but the first are dropped. Read the JSON with parseJson from 'relaybox', which keeps the digits.",
+    );
+  }
+}

@@ -3,7 +3,7 @@ import { MessageRefused } from '../../core/errors.ts';
 import { characters, unstorable } from '../../core/text.ts';
 import type { MessageContext } from '../../message/context.ts';
 import { loopReason } from '../../message/hops.ts';
-import { warnOfMissingPart } from '../../message/id.ts';
+import { warnOfMissingPart, warnOfRoundedIds } from '../../message/id.ts';
 import type { NewInboxMessage } from '../../message/inbox-message.ts';
 import { columns, contentBytes } from '../../message/limits.ts';
 import { serialisePayload } from '../../message/serialise.ts';
@@ -49,6 +49,7 @@ export function toInboxRow(message: NewInboxMessage, context: MessageContext, ow
     failedReason: loopReason(headers ?? {}),
   };
   warnOfMissingPart(row.externalMessageId);
+  warnOfRoundedIds(row.externalMessageId);
   const bytes = contentBytes(row);
   if (bytes <= defaults.claimBytes) return row;
   throw new MessageRefused(

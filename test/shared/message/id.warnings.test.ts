@@ -50,3 +50,17 @@ it.each([
   warnOfMissingPart(id);
   expect(warnings()).toHaveLength(count);
 });
+
+it.each([
+  ['JSON.parse', (digits: string) => String(JSON.parse(digits)), 1],
+  ['the sender, one of which only looks rounded', (digits: string) => digits, 0],
+])('64-bit ids from %s', async (_, read, count) => {
+  vi.resetModules();
+  const { toInboxRow } = await import('../../../shared/inbox/add/row.ts');
+  const { warnOnce } = await import('../../../shared/core/warn.ts');
+  for (const digits of ['1234567890123456800', '1234567890123459781', '1234567890123477783']) {
+    const message = { source: 's', id: read(digits), messageType: 't', payload: 1 };
+    toInboxRow(message, { headers: {}, correlationId: undefined }, '');
+  }
+  expect(vi.mocked(warnOnce).mock.calls).toEqual(Array(count).fill([expect.stringContaining('parseJson')]));
+});
