@@ -13,11 +13,13 @@ export async function findSchema(database: Admin): Promise<string | undefined> {
     return [];
   });
   const [only, ...more] = schemas;
-  if (only === undefined || schemas.includes(database.schema)) return undefined;
   if (more.length > 0) {
-    remark(`Relaybox is installed in the schemas ${schemas.join(', ')}. Choose one with --schema.`);
+    // An installation in the default schema may be an accident, which would hide the real one.
+    const using = schemas.includes(database.schema) ? ` Using ${database.schema}.` : '';
+    remark(`Relaybox is installed in the schemas ${schemas.join(', ')}.${using} Choose one with --schema.`);
     return undefined;
   }
+  if (only === undefined || only === database.schema) return undefined;
   remark(`Using the schema ${only}.`);
   return only;
 }

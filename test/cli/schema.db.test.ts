@@ -29,7 +29,7 @@ test('commands find the only schema that has Relaybox, and migrate does not sear
   expect(second.code).toBe(0);
   expect(second.stderr).toContain(`made a second installation in ${usual}`);
   expect((await run('migrate')).stderr).toBe('');
-  expect(await run('status')).toMatchObject({ code: 0, stderr: '' });
+  expect(await run('status')).toMatchObject({ code: 0, stderr: expect.stringContaining(`Using ${usual}.`) });
 }, 120_000);
 
 test('a command does not choose among several schemas', async () => {

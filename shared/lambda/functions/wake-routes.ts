@@ -17,7 +17,9 @@ export function warnOfOtherTypes(settings: Settings, types: readonly string[]): 
   const own = types.map(typeDigest);
   const isOwn = (digest: string) => own.includes(digest);
   if (unrouted.length > 0)
-    warnOnce(`No wake queue is set for ${unrouted.join(', ')}, so each message waits for a sweep. ${ADVICE}`);
+    warnOnce(
+      `No wake queue is set for ${unrouted.join(', ')}, so each message waits for a sweep. If you renamed a type, messages of its old name have no handler. ${ADVICE}`,
+    );
   else if (queues.some((queue) => queue.some(isOwn)) && !queues.some((queue) => queue.every(isOwn)))
     warnOnce(
       `The stack gives the handler of ${types.join(', ')} a type that its code does not handle. ${ADVICE}`,

@@ -85,7 +85,7 @@ BEGIN
       ) AS later LIMIT 1;
       IF FOUND THEN
         RAISE object_not_in_prerequisite_state USING MESSAGE =
-          'The inbox''s sequence has fallen behind a value that is already in use, so this message would overtake older ones of its key. Run "relaybox migrate" to repair it.';
+          'The inbox''s sequence has fallen behind a value that is already in use, so this message would overtake older ones of its key. Run "relaybox migrate" on this schema to repair it.';
       END IF;
     END IF;
 

@@ -105,7 +105,7 @@ BEGIN
     IF EXISTS (
       SELECT 1 FROM @input AS r INNER LOOP JOIN {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON k.[KeyDigest] = r.[KeyDigest]
       WHERE k.[HeadSequence] > r.[Sequence] AND k.[HeadSequence] < @noHead
-    ) THROW 51203, N'The inbox''s sequence has fallen behind a value that is already in use, so this message would overtake older ones of its key. Run "relaybox migrate" to repair it.', 1;
+    ) THROW 51203, N'The inbox''s sequence has fallen behind a value that is already in use, so this message would overtake older ones of its key. Run "relaybox migrate" on this schema to repair it.', 1;
 
     SET @digest = (SELECT MIN(r.[Identity]) FROM @input AS r);
     WHILE @digest IS NOT NULL
