@@ -56,12 +56,14 @@ export function discard(
       state === State.Failed || (state < State.Processed && also(message, box));
     const { received } = message;
     const row = unleased(world, message);
+    const dueAt = (received ?? row)?.nextAt ?? -Infinity;
     if (row && wanted(row, 'outbox')) {
       change(row, { ...discarded, parked: false });
       releaseFollowers(world.outbox, row);
     } else if (received && !isLeased(received) && wanted(received, 'inbox')) change(received, discarded);
     else continue;
     world.log(`discards ${message.name}`);
+    world.discardedDueAt = Math.max(world.discardedDueAt, dueAt);
     any = true;
   }
   if (any) wakeAll(deployment);

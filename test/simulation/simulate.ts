@@ -113,8 +113,9 @@ async function play(steps: readonly Step[], world: World, deployment: Deployment
   }
   world.disarmTraps();
   await clock.sleep(SETTLING_MS);
-  world.on('woke', (queue) =>
-    world.violate('wakes stop', `The ${queue} function was woken with nothing to do`),
-  );
+  world.on('woke', (queue) => {
+    if (clock.now > world.discardedDueAt)
+      world.violate('wakes stop', `The ${queue} function was woken with nothing to do`);
+  });
   await clock.sleep(IDLE_MS);
 }

@@ -142,6 +142,8 @@ export class World extends EventEmitter<Events> {
   /** When the last fault ends, and the last one that can lose a wake. */
   faultsEnd = -Infinity;
   lostWakesEnd = -Infinity;
+  /** The latest time at which a discarded message would have been due. Its wake is still on its way until then. */
+  discardedDueAt = -Infinity;
   /** The processes that were killed, frozen or cut off. */
   readonly upsetProcesses = new Set<Process>();
   readonly #faults: Fault[] = [];
