@@ -19,8 +19,8 @@ test.each([
   ['\u200b#\u00a0'],
   ['urn:uuid:#'],
   ['(#).'],
-  ['#', id.replaceAll('-', '').toUpperCase()],
-])('a row id pasted as %j is found', async (form, text = id) => {
+  ['#', () => id.replaceAll('-', '').toUpperCase()],
+])('a row id pasted as %j is found', async (form, text = () => id) => {
   const pasted = form.replace('#', text);
   expect((await ask({ command: 'trace', id: pasted })).messages).toMatchObject([{ id }]);
   expect((await ask({ command: 'show', id: pasted })).messages).toMatchObject([{ id }]);

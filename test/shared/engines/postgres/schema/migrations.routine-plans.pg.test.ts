@@ -10,7 +10,7 @@ const BURST = 2_000;
 const schedule = async (client: pg.Client): Promise<string> =>
   (await client.query("SELECT relaybox_add('a', 'b', '1', delay_seconds => 3600) AS id")).rows[0].id;
 
-/** Calls that reach every statement of a routine. Each of the three has an entry, and a new one must get one. */
+/** For each routine, calls that reach all its statements. A routine without an entry fails. */
 const calls: Record<string, (client: pg.Client) => Promise<unknown>> = {
   relaybox_add: schedule,
   async relaybox_cancel(client) {
