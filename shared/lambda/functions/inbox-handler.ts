@@ -95,7 +95,9 @@ export function handlerFunction<Tx>(
     const connections = sharedConnections(engine, settings, { max: parallelism + 1 });
     const consumer = options.consumer ?? settings.consumer;
     const check = once(() => connections.check('handler'));
-    return { engine, types, settings, connections, consumer, parallelism, check };
+    const names = types.map(({ messageType }) => messageType);
+    const checkWakeQueues = once(async () => warnOfOtherTypes(settings, names));
+    return { engine, types, settings, connections, consumer, parallelism, check, checkWakeQueues };
   });
 
   return (event, context) =>
@@ -112,6 +114,8 @@ export function handlerFunction<Tx>(
         return acknowledge(trigger, name);
       }
       await started.check();
+      // A host polls, so it needs no wake queue.
+      if (!running.onHost) await started.checkWakeQueues();
       const report = await run(started, running, trigger);
       return trigger.sweep ? report : acknowledge(trigger, name);
     });
@@ -121,8 +125,6 @@ async function run<Tx>(started: Started<Tx>, running: Invocation, trigger: Trigg
   const { telemetry } = running;
   const names = started.types.map(({ messageType }) => messageType);
   const wakers = inboxWakers(started.settings, telemetry.logger);
-  // A host polls, so it needs no wake queue.
-  if (!running.onHost) warnOfOtherTypes(started.settings, names);
   if (trigger.sweep) countZeros(telemetry, WATCHED, names);
   const report = await handleDue(...bindTypes(started, running, (types) => wakeTypes(wakers, types)));
   const { workLeft, unavailable, limited = false } = report;
