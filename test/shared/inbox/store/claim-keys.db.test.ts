@@ -1,4 +1,4 @@
-import { afterAll, assert, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, assert, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Deadline } from '../../../../shared/core/deadline.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { handlingOn } from '../../../support/engine/handling.ts';
@@ -62,7 +62,19 @@ describe('a key that adds keep locked', () => {
     expect(report).toMatchObject({ handled: 1, retried: 0, unavailable: undefined });
   });
 
-  it('is not claimed if its type was paused before the wait', async () => {
+  it.each([
+    [60_000, 1_000],
+    [5_000, 500],
+  ])('is waited for by a worker with %i ms left, for a second or a tenth of that', async (ms, waitMs) => {
+    const { inbox } = db.instance();
+    const claim = vi.fn(inbox.claim);
+    const { handlerOf, write } = handlingOn(db);
+    const deadline = { remainingMs: () => ms } as Deadline;
+    await handlerOf({ ...inbox, claim })(write, { deadline, marginMs: 0, leaseMs: 900_000 });
+    expect(claim).toHaveBeenCalledWith(expect.objectContaining({ waitMs }));
+  });
+
+  it('is not claimed if its type was throttled before the wait', async () => {
     const { inbox } = db.instance();
     const add = await adding('first');
     await add.added;
