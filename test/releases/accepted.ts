@@ -50,6 +50,7 @@ export const acceptedInApi: Accepted = {
     [/ ((Migration|Schema)Report|PostgresDatabase) is gone or/, OMISSIBLE],
     [/ defineMessages is gone or/, GENERIC],
   ],
+  '0.4.0': [[/ defineMessages is gone or/, GENERIC]],
 };
 
 export const acceptedInCli: Accepted = {

@@ -27,7 +27,7 @@ function compileAll(versions: string[], locate: (entry: Entry, version: string) 
   return compile(join(folder, 'all.ts'));
 }
 
-const versions = ['0.1.0', '0.2.0', '0.3.0'];
+const versions = releases.map(({ version }) => version);
 
 test('each program compiles against the release that it was written for', { timeout: 120_000 }, async () => {
   for (const release of releases) {
