@@ -20,7 +20,27 @@ export interface DeploymentFacts {
   readonly network: NetworkFacts;
   readonly deliveries: readonly DeliveryFacts[];
   readonly watchedQueues: readonly WatchedQueueFacts[];
+  readonly owner: OwnerFacts;
+  /** The app's other constructs that certainly use the same tables for some lanes. */
+  readonly sharedLanes: readonly SharedLanesFacts[];
 }
+
+/** A `Relaybox` construct. Its source and its service name say which deployment it is. */
+export interface OwnerFacts {
+  readonly id: string;
+  readonly source: string;
+  readonly serviceName: string;
+}
+
+export interface SharedLanesFacts {
+  readonly other: OwnerFacts;
+  readonly lanes: readonly LaneFacts[];
+}
+
+export type LaneFacts = { readonly database: string; readonly schema: string } & (
+  | { readonly destination: string }
+  | { readonly consumer: string; readonly messageType: string }
+);
 
 export type Role = WorkerKind | 'migrate';
 

@@ -6,6 +6,7 @@ import * as network from './network.ts';
 import { checkAutoPause } from './pause.ts';
 import * as queues from './queues.ts';
 import * as routing from './routing.ts';
+import { checkSharedTables } from './shared-tables.ts';
 import * as timing from './timing.ts';
 
 /** In the order of the report. The names are stable: `acceptedFindings` and the docs use them. */
@@ -30,6 +31,7 @@ const CHECKS = {
   source: routing.checkSource,
   alarms: queues.checkAlarms,
   limits: capacity.checkLimits,
+  'shared-tables': checkSharedTables,
 };
 
 /** The name of a check, as listed in docs/checks.md. */
@@ -73,6 +75,8 @@ function accept(findings: readonly Finding[], accepted: readonly AcceptedFinding
       : finding;
   });
   const unused = accepted
+    // This entry also silences the workers, which find deployments that the synth cannot see.
+    .filter(({ check }) => check !== 'shared-tables')
     .filter((each) => !findings.some((finding) => covers(each, finding)))
     .map(({ check, subject = 'every subject', reason }) => ({
       check,

@@ -15,7 +15,7 @@ import {
 } from './database-limits.ts';
 import { checkDatabaseOptions, withoutPrivateKey } from './database-options.ts';
 import { Engine } from './engine.ts';
-import { isPooler, RDS_PROXY, Route } from './hosted.ts';
+import { type Address, isPooler, RDS_PROXY, Route } from './hosted.ts';
 import { grantSecret, registerWithProxy } from './secrets.ts';
 import { PAUSING } from './sleep.ts';
 
@@ -229,6 +229,11 @@ export class Database extends DatabaseMembers {
     };
   }
 
+  /** @internal Where the functions connect. */
+  get address(): Address {
+    return { host: this.#source.hostname, port: this.port };
+  }
+
   /** @internal Where the migration connects. */
   get migrationAddress(): { readonly host: string; readonly port: number } {
     const { migrationHostname: host = this.#source.hostname, migrationPort: port = this.port } =
@@ -239,7 +244,7 @@ export class Database extends DatabaseMembers {
   /** @internal Undefined on SQL Server. */
   get route(): Route | undefined {
     if (this.engine !== Engine.POSTGRES) return undefined;
-    return new Route({ host: this.#source.hostname, port: this.port }, this.migrationAddress);
+    return new Route(this.address, this.migrationAddress);
   }
 
   /** @internal */

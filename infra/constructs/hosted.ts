@@ -19,6 +19,16 @@ export function isPooler(host: string, port: number | undefined, proxy = false):
   return proxy ? !RDS_PROXY.test(host) : POOLER.test(`${host}:${port}`);
 }
 
+/** True if the name is a provider's, which means the same server in every network. */
+export function isProviderHost(host: string): boolean {
+  return SUPABASE.test(host) || /\.(rds\.amazonaws\.com|neon\.tech|database\.windows\.net)$/i.test(host);
+}
+
+/** True if the login, and not the address, chooses the server. */
+export function servesManyProjects(host: string): boolean {
+  return SUPABASE_POOLER.test(host);
+}
+
 /** Supabase signs its certificates with a root of its own. */
 export function hasPrivateRoot(host: string): boolean {
   return SUPABASE.test(host.trim());

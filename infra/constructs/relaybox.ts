@@ -9,6 +9,7 @@ import { checkDeployment, report } from '../checks/index.ts';
 import { checkedProps } from '../deprecated/checks.ts';
 import { shareWithParts } from '../deprecated/part-props.ts';
 import { deploymentFacts } from '../facts/index.ts';
+import { joinApp, markValidated } from '../facts/neighbours.ts';
 import { NAMESPACE } from '../monitoring/metrics.ts';
 import { Monitoring } from '../monitoring/monitoring.ts';
 import { type MonitoringOptions, monitoringOptions } from '../monitoring/parts.ts';
@@ -89,6 +90,7 @@ export class Relaybox extends Construct {
     // A heartbeat alarm that exists before its schedule would fire during the first deployment.
     this.monitoring?.node.addDependency(this.relay.sweep, this.maintain.sweep);
     this.ingests = (props.inboxes ?? []).map((inbox) => this.#addInbox(inbox));
+    joinApp({ relaybox: this, props });
     this.node.addValidation({ validate: () => this.#validate() });
   }
 
@@ -255,6 +257,7 @@ export class Relaybox extends Construct {
 
   /** Runs after Aspects, so the checks see what will really be deployed. */
   #validate(): string[] {
+    markValidated(this);
     const props = checkedProps(this.#props);
     const findings = checkDeployment(deploymentFacts(this, props), props.acceptedFindings);
     const answers = new Set(findings.map(({ answer }) => answer));

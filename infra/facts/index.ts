@@ -1,9 +1,7 @@
 /** Reads a Relaybox and its app into the plain values that `../checks` works on. */
 import { CfnResource, Stack } from 'aws-cdk-lib';
-import type { IConstruct } from 'constructs';
 import { defaults } from '../../shared/core/defaults.ts';
 import type { DeliveryFacts, DeploymentFacts, NetworkFacts } from '../checks/facts.ts';
-import type { Consumer } from '../constructs/consumer.ts';
 import { PAUSES_AFTER_SECONDS } from '../constructs/database-limits.ts';
 import {
   CustomDestination,
@@ -12,14 +10,6 @@ import {
   QueueDestination,
   TopicDestination,
 } from '../constructs/destination.ts';
-import type { Handler } from '../constructs/handler.ts';
-import type { Ingest } from '../constructs/ingest.ts';
-import type { Logins } from '../constructs/logins.ts';
-import type { Maintain } from '../constructs/maintain.ts';
-import type { Migration } from '../constructs/migration.ts';
-import type { Network } from '../constructs/network.ts';
-import type { Producer } from '../constructs/producer.ts';
-import type { Relay } from '../constructs/relay.ts';
 import type { RelayboxProps } from '../constructs/relaybox-props.ts';
 import { PAUSING } from '../constructs/sleep.ts';
 import {
@@ -30,25 +20,13 @@ import {
   subscribersOf,
 } from './deliveries.ts';
 import { eventSourceFacts, functionFacts, type Member, scheduleFacts, variable } from './functions.ts';
+import { ownerOf, sharedLanes } from './neighbours.ts';
 import { portFacts, vpcFacts } from './network.ts';
+import { membersOf, type Parts } from './parts.ts';
 import { pauseObstacles } from './pause.ts';
 import { allowsEvents, keyOf } from './policies.ts';
 import { isFifo, queueFacts } from './queues.ts';
 import { definitionOf, differs, flatten, Templates } from './template.ts';
-
-/** What is read from the `Relaybox` construct. */
-interface Parts extends IConstruct {
-  readonly network: Network;
-  readonly logins: Logins;
-  readonly migration: Migration;
-  readonly relay: Relay;
-  readonly maintain: Maintain;
-  readonly monitoring: IConstruct | undefined;
-  readonly ingests: readonly Ingest[];
-  readonly handlers: readonly Handler[];
-  readonly consumers: readonly Consumer[];
-  readonly producers: readonly Producer[];
-}
 
 export function deploymentFacts(relaybox: Parts, props: RelayboxProps): DeploymentFacts {
   const templates = new Templates(relaybox);
@@ -107,29 +85,9 @@ export function deploymentFacts(relaybox: Parts, props: RelayboxProps): Deployme
       connectSeconds: Number(props.database.settings()['connectSeconds'] ?? PAUSING.connectSeconds),
     },
     network: props.egress === 'provided' ? { kind: 'provided' } : networkFacts(templates, relaybox, members),
+    owner: ownerOf({ relaybox, props }),
+    sharedLanes: sharedLanes(templates, { relaybox, props }),
   };
-}
-
-function membersOf({
-  relay,
-  ingests,
-  handlers,
-  consumers,
-  producers,
-  maintain,
-  migration,
-  network,
-}: Parts): Member[] {
-  return [
-    { ...relay, role: 'relay', connections: 2 },
-    // Ingest runs one statement at a time.
-    ...ingests.map((each): Member => ({ ...each, role: 'ingest', connections: 1 })),
-    ...handlers.map((each): Member => ({ ...each, role: 'handler' })),
-    ...consumers.map((each): Member => ({ ...each, role: 'consumer' })),
-    ...producers.map((each): Member => ({ ...each, role: 'producer' })),
-    { ...maintain, role: 'maintain', connections: 3 },
-    { function: migration.function, role: 'migrate', connections: network.database.proxy ? 2 : 1 },
-  ];
 }
 
 function networkFacts(templates: Templates, { network, relay }: Parts, members: Member[]): NetworkFacts {

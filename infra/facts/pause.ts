@@ -1,8 +1,8 @@
-import { CfnResource, Reference, Token, Tokenization } from 'aws-cdk-lib';
-import type { IConstruct } from 'constructs';
+import { Token } from 'aws-cdk-lib';
 import type { PauseObstacle } from '../checks/facts.ts';
 import type { Database } from '../constructs/database.ts';
 import type { Network } from '../constructs/network.ts';
+import { behind, definitionOfHost } from './server.ts';
 import { at, flatten, list, literal, type Resource, type Templates } from './template.ts';
 
 /**
@@ -14,7 +14,7 @@ export function pauseObstacles(
   { database, vpc }: Network,
   sleep: boolean,
 ): PauseObstacle[] {
-  const host = definitionOfHost(templates, database);
+  const host = definitionOfHost(templates, database.address.host);
   const server = host && behind(host);
   const cluster = server?.type === 'RDS::DBCluster' ? server : undefined;
   if (!sleep && minimumOf(cluster) !== 0) return [];
@@ -26,28 +26,6 @@ export function pauseObstacles(
   if (proxied) return [...found, { cause: 'proxy', id: database.id }];
   // An RDS Proxy is never public.
   return proxied === undefined && vpc ? [...found, { cause: 'unknown-proxy', id: database.id }] : found;
-}
-
-/** The resource whose address the functions connect to, whichever factory was given it. */
-function definitionOfHost(templates: Templates, database: Database): Resource | undefined {
-  const { tokens } = Tokenization.reverseString(String(database.settings()['host']));
-  const [target]: IConstruct[] = tokens.filter(Reference.isReference).map((each) => each.target);
-  const defined = CfnResource.isCfnResource(target) ? templates.of(target) : undefined;
-  return defined?.type.startsWith('RDS::') ? defined : undefined;
-}
-
-/** Follows an endpoint to its proxy, a proxy to its target, and an instance to its cluster, as far as the app defines them. */
-function behind(resource: Resource): Resource {
-  const [targets] =
-    resource.type === 'RDS::DBProxy' ? resource.referrers('RDS::DBProxyTargetGroup', 'DBProxyName') : [];
-  const follow = (from: Resource | undefined, type: string, property: string) =>
-    from?.find(`RDS::${type}`, from.list(property)[0]);
-  const next =
-    follow(targets, 'DBCluster', 'DBClusterIdentifiers') ??
-    follow(targets, 'DBInstance', 'DBInstanceIdentifiers') ??
-    follow(resource, 'DBProxy', 'DBProxyName') ??
-    follow(resource, 'DBCluster', 'DBClusterIdentifier');
-  return next ? behind(next) : resource;
 }
 
 function minimumOf(cluster: Resource | undefined) {

@@ -121,6 +121,8 @@ export function healthy(over: Partial<DeploymentFacts> = {}): DeploymentFacts {
     consumers: [{ function: consumer.id, consumer: 'emails', hasSource: true }],
     receiptRetentionDays: 30,
     stack: { id: 'App', resources: 100 },
+    owner: { id: 'App/Relaybox', source: 'orders', serviceName: 'orders' },
+    sharedLanes: [],
     deliveries: [
       {
         from: 'CloudWatch',

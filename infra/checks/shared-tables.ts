@@ -1,0 +1,32 @@
+import type { DeploymentFacts, LaneFacts, OwnerFacts } from './facts.ts';
+import { pass, type Result, warning } from './finding.ts';
+
+/** A lane's rows have no owner, so the worker that comes first takes them. Sharing can be right, so this never fails. */
+export function checkSharedTables({ owner, sharedLanes }: DeploymentFacts): Result[] {
+  if (sharedLanes.length === 0)
+    return [pass(owner.id, 'No other construct of this app is known to share its tables and a lane')];
+  return sharedLanes.map(({ other, lanes }) => {
+    const places = [...Map.groupBy(lanes, placeOf)].map(
+      ([place, there]) => `${there.map(nameOf).join(' and ')} in ${place}`,
+    );
+    return warning(
+      other.id,
+      `${describe(owner)} and ${describe(other)} both serve ${places.join(', and ')}. Each will take the other's messages, and publish or handle them as its own`,
+      'give each service and stage its own schema (tables: { schema }) or its own database (databaseName). If the tables already hold messages, first read docs/guides/several-services.md#shared-tables. If the sharing is intended, accept this finding in both constructs',
+    );
+  });
+}
+
+function describe({ id, source, serviceName }: OwnerFacts): string {
+  return `${id} (source "${source}", service name "${serviceName}")`;
+}
+
+function placeOf({ database, schema }: LaneFacts): string {
+  return `the schema "${schema}" of the database "${database}"`;
+}
+
+function nameOf(lane: LaneFacts): string {
+  if ('destination' in lane) return `the destination "${lane.destination}"`;
+  const consumer = lane.consumer === '' ? '' : ` of the consumer "${lane.consumer}"`;
+  return `the message type "${lane.messageType}"${consumer}`;
+}
