@@ -8,6 +8,7 @@ import { sqlServerInboxStore } from '../../shared/engines/sqlserver/inbox/store.
 import { recordCycle, sqlServerOperations } from '../../shared/engines/sqlserver/operations/operations.ts';
 import { hintedDatabase } from '../../shared/engines/sqlserver/plan-hints.ts';
 import { sequenceDrift } from '../../shared/engines/sqlserver/schema/check.ts';
+import { SkippedKeys } from '../../shared/inbox/store/skipped-keys.ts';
 import { asClaimedInbox, type ClaimedInboxMessage } from '../../shared/inbox/store/store.ts';
 import { operate } from '../../shared/operations/operate.ts';
 import { inboxRow } from '../../shared/store-suite/inbox/harness.ts';
@@ -117,6 +118,11 @@ export async function inboxStatements(names = usualNames): Promise<readonly Sent
     await run('mark a batch', async () =>
       store.commitProcessed?.(await store.begin({ idleMs: 1, lockMs: 1, statementMs: 1 }), batch),
     );
+  const skipping = await store.begin({ idleMs: 1, lockMs: 1, statementMs: 1 });
+  new SkippedKeys({ limitMs: 1_000, signal: new AbortController().signal }).allowIn(skipping);
+  await run('mark keyed or skip', () => store.markProcessed(skipping, keyed));
+  await run('mark ended or skip', () => store.markEnded(skipping, keyed, request));
+  await run('mark a batch or skip', async () => store.commitProcessed?.(skipping, [plain, keyed]));
   await run('claim followers', () =>
     claimFollowers(hintedDatabase(database, names), names, { ...request, depth: 49, heads: [keyed] }),
   );

@@ -47,8 +47,6 @@ export type InsertInbox = (
 export interface AddOptions extends Pick<InboxOptions, 'messages' | 'traceparent'> {
   /** For messages that name none. */
   readonly consumer?: string | undefined;
-  /** The keys of the messages that the transaction handles. Their mark locks them, so an add that locks any key takes these too. */
-  readonly ownKeys?: AddRowsOptions['alsoLock'] | undefined;
   /** Called with each row that was new. */
   added?(row: NewInboxRow): void;
   /** Called with each duplicate. */
@@ -71,8 +69,7 @@ export function addToInbox(
       bytesOf: contentBytes,
       async insert(rows, later) {
         const differing = new Set<NewInboxRow>();
-        const keys = later.filter(hasKey);
-        const alsoLock = keys.length > 0 || rows.some(hasKey) ? [...keys, ...(options.ownKeys ?? [])] : [];
+        const alsoLock = later.filter(hasKey);
         const fresh = await insert(rows, { alsoLock, differs: (row) => differing.add(row) });
         return rows.map((row, index) => {
           const added = fresh[index] === true;

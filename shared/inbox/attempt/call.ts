@@ -1,7 +1,6 @@
 import type { Logger } from '../../core/telemetry.ts';
 import { type MessageContext, withMessageContext } from '../../message/context.ts';
 import type { Transaction } from '../../transaction/transaction.ts';
-import type { KeyLease } from '../store/keys.ts';
 import type { AttemptTools } from './attempt.ts';
 import { refuseWrongReturn } from './returned.ts';
 
@@ -9,8 +8,6 @@ import { refuseWrongReturn } from './returned.ts';
 export interface Call<Tx> extends Pick<AttemptTools<Tx>, 'signal' | 'afterCommit'> {
   readonly transaction: Transaction<Tx>;
   readonly logger: Logger;
-  /** The keys that the transaction locks at its end, to mark its messages. */
-  readonly ownKeys?: readonly KeyLease[];
 }
 
 /**

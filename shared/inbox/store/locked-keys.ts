@@ -59,12 +59,32 @@ export class LockedKeys {
   /** `SettleStatements.writeUnderKeys`, in a transaction of its own. */
   async write(keys: readonly KeyLease[], write: Write): Promise<Written> {
     const written = await unlessLocked(this.#engine, this.#engine.writeUnderKeys(keys, write));
-    if (written) return written;
+    if (written) {
+      this.#forget(keys);
+      return written;
+    }
     const { rows } = await this.#engine.write(write);
-    // Only the last of a key's messages carries the token that ends its lease.
-    for (const key of keys) if (key.lockToken || !this.#owed.has(keyOf(key))) this.#owed.set(keyOf(key), key);
-    this.#rest = Deadline.in(LOCK_REST_MS);
+    this.#owe(keys);
     return { rows, nextTypes: await this.giveBack() };
+  }
+
+  /**
+   * Gives back keys whose messages are written, and returns the types now due in them. It queues for them at least once,
+   * and again while it `mayWait`. The rest is owed. Never rejects.
+   */
+  async queueToGiveBack(keys: readonly KeyLease[], mayWait: () => boolean): Promise<readonly string[]> {
+    const nextTypes: string[] = [];
+    let left = keys;
+    try {
+      do {
+        nextTypes.push(...(await this.write(left, nothing)).nextTypes);
+        left = left.filter((key) => this.#owes(key));
+      } while (left.length > 0 && mayWait());
+    } catch {
+      // The next claim tries again, and reports a database that is still down.
+      this.#owe(left);
+    }
+    return nextTypes;
   }
 
   /** Gives back the owed keys that are free, and returns the types now due in them. */
@@ -82,7 +102,21 @@ export class LockedKeys {
       this.#rest = Deadline.in(LOCK_REST_MS);
       return [];
     }
-    for (const key of keys) if (this.#owed.get(keyOf(key)) === key) this.#owed.delete(keyOf(key));
+    this.#forget(keys);
     return written.nextTypes;
+  }
+
+  #owe(keys: readonly KeyLease[]): void {
+    // Only the last of a key's messages carries the token that ends its lease.
+    for (const key of keys) if (key.lockToken || !this.#owed.has(keyOf(key))) this.#owed.set(keyOf(key), key);
+    this.#rest = Deadline.in(LOCK_REST_MS);
+  }
+
+  #owes(key: KeyLease): boolean {
+    return this.#owed.get(keyOf(key)) === key;
+  }
+
+  #forget(keys: readonly KeyLease[]): void {
+    for (const key of keys) if (this.#owes(key)) this.#owed.delete(keyOf(key));
   }
 }

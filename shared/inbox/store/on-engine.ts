@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ConfigurationError } from '../../core/errors.ts';
-import type { SqlExecutor } from '../../core/executor.ts';
 import type { DriverRow } from '../../core/values.ts';
 import { Claimer, type ClaimStatements } from './claim.ts';
 import { LockedKeys, type LockStatements } from './locked-keys.ts';
-import { endedRow, markFailed, release, type SettleStatements } from './settle.ts';
-import type { ClaimedInboxMessage, ClaimRequest, FullInboxStore, InboxLane, Marked } from './store.ts';
+import { type MarkStatements, marks } from './mark.ts';
+import { markFailed, release, type SettleStatements } from './settle.ts';
+import type { ClaimedInboxMessage, ClaimRequest, FullInboxStore, InboxLane } from './store.ts';
 import { type SurveyStatements, surveyor, withOwnSurvey } from './survey.ts';
 
 /** How an engine stores `Throttled` and `rate`. */
@@ -29,21 +29,13 @@ export interface InboxEngine<Tx>
     ClaimStatements,
     LimitStatements,
     LockStatements,
+    MarkStatements,
     SettleStatements,
     SurveyStatements {
   /** The unique index of the .NET package's inbox. `find` returns its name if it exists. */
   readonly legacyIndex: { readonly table: string; readonly columns: string; find(): Promise<unknown> };
   /** Returns the `id` of each message whose lease it extended. */
   renew(messages: readonly ClaimedInboxMessage[], leaseMs: number): Promise<readonly DriverRow[]>;
-  /**
-   * Returns nothing if a lease was lost, and the transaction must then be rolled back. If `last` is true, the
-   * transaction's COMMIT may go along.
-   */
-  markProcessed(
-    executor: SqlExecutor,
-    messages: readonly ClaimedInboxMessage[],
-    last: boolean,
-  ): Promise<Marked | undefined>;
 }
 
 /** A database that needs longer than this for an empty transaction counts as down. */
@@ -54,8 +46,7 @@ export function inboxStore<Tx>(statements: InboxEngine<Tx>): FullInboxStore<Tx> 
   const locked = new LockedKeys(statements);
   const engine: InboxEngine<Tx> = {
     ...statements,
-    writeUnderKeys: (keys, write, within) =>
-      within ? statements.writeUnderKeys(keys, write, within) : locked.write(keys, write),
+    writeUnderKeys: (keys, write) => locked.write(keys, write),
   };
   const refuseSecondConsumer = secondConsumerCheck(engine.legacyIndex);
   const claimers = new Map<string, Claimer>();
@@ -79,26 +70,7 @@ export function inboxStore<Tx>(statements: InboxEngine<Tx>): FullInboxStore<Tx> 
       return await claimerOf(request).claim(request);
     },
 
-    markProcessed: ({ executor }, message) => engine.markProcessed(executor, [message], false),
-
-    async commitProcessed(transaction, messages) {
-      const marked = await engine.markProcessed(transaction.executor, messages, true).catch(async (error) => {
-        await transaction.rollback();
-        throw error;
-      });
-      await (marked ? transaction.commit() : transaction.rollback());
-      return marked;
-    },
-
-    async markEnded({ executor }, message, policy) {
-      const write = engine.failing([endedRow(message, policy)]);
-      const { rows, nextTypes } =
-        message.partitionKey === null
-          ? { ...(await write(executor)), nextTypes: [] }
-          : await engine.writeUnderKeys([message], write, executor);
-      return rows.length > 0 ? { nextTypes } : undefined;
-    },
-
+    ...marks<Tx>(engine, locked),
     markFailed: (failures, policy) => markFailed(engine, failures, policy),
     release: (messages) => release(engine, messages),
     reachable: () => Promise.race([acceptsWrites(engine), sleep(REACH_MS, false, { ref: false })]),

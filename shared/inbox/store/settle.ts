@@ -28,8 +28,8 @@ export interface SettleStatements {
   releasing(messages: readonly ClaimedInboxMessage[]): Write;
   /** Runs a write on autocommit. */
   write(write: Write): ReturnType<Write>;
-  /** Locks keys, runs a write and ends the given leases: in the given transaction, or in a short new one. */
-  writeUnderKeys(keys: readonly KeyLease[], write: Write, within?: SqlExecutor): Promise<Written>;
+  /** Locks keys, runs a write and ends the given leases, in a short transaction of its own. */
+  writeUnderKeys(keys: readonly KeyLease[], write: Write): Promise<Written>;
 }
 
 /** How often `onFailed` may fail or be killed before its message is marked Failed without it. */

@@ -15,7 +15,7 @@ import {
 import { type Call, callHandler } from '../attempt/call.ts';
 import { withFields } from '../attempt/log-fields.ts';
 import { readLeniently, readMessage } from '../attempt/read.ts';
-import { hasKey } from '../store/keys.ts';
+import { SkippedKeys } from '../store/skipped-keys.ts';
 import type { ClaimedInboxMessage, Marked } from '../store/store.ts';
 import type { Job } from './jobs.ts';
 import type { HandleSettings } from './options.ts';
@@ -28,7 +28,7 @@ type NextTypes = readonly string[];
  * Runs the handler and marks its messages Processed, or, once the handler has given up on a message, runs `onFailed` and
  * marks it Failed. The writes and the marks commit together. `undone` means that a lease was lost. Never rejects.
  */
-export function attemptJob<Payload, Tx>(
+export async function attemptJob<Payload, Tx>(
   job: Job,
   settings: HandleSettings<Payload, Tx>,
   limits: AttemptOptions<Tx>,
@@ -40,19 +40,20 @@ export function attemptJob<Payload, Tx>(
     consumer: first.consumer,
     messages: seen.map((message) => ({ ...message, id: senderIdOf(message) })),
   });
-  return processSpan(subject, () =>
+  const skipped = new SkippedKeys(limits);
+  const end = await processSpan(subject, () =>
     transact<Tx, NextTypes>(limits, async ({ begin, signal, afterCommit }) => {
       // Read first, so that an invalid payload costs no transaction.
       const callback = await read(seen, settings);
       const transaction = await begin();
       const logger = withFields(settings.telemetry.logger, aboutAll(seen));
-      const ownKeys = job.filter(hasKey);
-      await callHandler(commonContext(seen), () =>
-        callback({ transaction, signal, logger, afterCommit, ownKeys }),
-      );
+      await callHandler(commonContext(seen), () => callback({ transaction, signal, logger, afterCommit }));
+      skipped.allowIn(transaction);
       return await mark(job, settings, transaction);
     }),
   );
+  if (end.kind !== 'committed') return end;
+  return { ...end, value: [...end.value, ...(await skipped.giveBack())] };
 }
 
 /** A message as the application sees it. `onFailed` gets the number of the handler's last attempt, not of its own try. */

@@ -24,7 +24,7 @@ export interface BoundBoxes<Messages extends Catalogue = Catalogue> {
 
 type OutboxBinding<Tx> = Parameters<typeof bindOutbox<Tx>>;
 
-export interface InboxBinding extends Pick<AddOptions, 'ownKeys'> {
+export interface InboxBinding {
   readonly wakers: InboxWakers;
   /** The consumer of messages that name none. */
   readonly consumer?: string;

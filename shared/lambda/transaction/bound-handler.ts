@@ -81,19 +81,19 @@ export function boundHandler<Input, Tx>(options: BindOptions<Input, Tx>): Callba
   const { lazy } = engine;
   // Your own store hands over its `tx` as it is, and has no outbox that Relaybox could write to.
   if (!lazy || !('producer' in connections)) {
-    return (input, { transaction, signal, logger, afterCommit, ownKeys }) => {
-      const { inbox, committed } = bindInbox((...args) => connections.inbox.add(transaction, ...args), {
-        ...producing,
-        ownKeys,
-      });
+    return (input, { transaction, signal, logger, afterCommit }) => {
+      const { inbox, committed } = bindInbox(
+        (...args) => connections.inbox.add(transaction, ...args),
+        producing,
+      );
       afterCommit(committed);
       return handler(input, { tx: transaction.tx, outbox: noOutbox(), signal, logger, inbox });
     };
   }
   const origin = { ...producing, engine: engine.name, settings, harness };
-  return async (input, { transaction, signal, logger, afterCommit, ownKeys }) => {
+  return async (input, { transaction, signal, logger, afterCommit }) => {
     const scope = new TransactionScope(() => transaction);
-    const joinable = new Joinable(lazy, scope, { ...origin, ownKeys });
+    const joinable = new Joinable(lazy, scope, origin);
     const tools = joinable.tools(connections, producing);
     afterCommit(() => joinable.committed());
     try {

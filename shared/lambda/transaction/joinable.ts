@@ -4,10 +4,10 @@ import type { TransactionScope } from '../../transaction/scope.ts';
 import type { Engine } from '../runtime/engine.ts';
 import type { Harness } from '../runtime/harness.ts';
 import type { Settings } from '../settings/environment.ts';
-import { type BoundBoxes, bindBoxes, type InboxBinding } from './bound-boxes.ts';
+import { type BoundBoxes, bindBoxes } from './bound-boxes.ts';
 
 /** Where a transaction comes from. A call that joins it inherits these. */
-export interface Origin extends Pick<InboxBinding, 'ownKeys'> {
+export interface Origin {
   /** The engine's name. */
   readonly engine: string;
   readonly settings: Settings;
@@ -42,7 +42,6 @@ export class Joinable<Tx> {
     const { committed, ...boxes } = bindBoxes({ scope: this.scope, nesting: this.#nesting }, connections, {
       ...options,
       telemetry: this.origin.telemetry,
-      ownKeys: this.origin.ownKeys,
       wake: () => this.#wakeOnce(wake),
     });
     this.#afterCommit.push(committed);

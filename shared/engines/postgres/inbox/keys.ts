@@ -2,6 +2,7 @@ import type { SqlExecutor } from '../../../core/executor.ts';
 import { type DriverRow, textOrNull } from '../../../core/values.ts';
 import { type KeyLease, keyOf } from '../../../inbox/store/keys.ts';
 import { keyLimits } from '../../../inbox/store/locked-keys.ts';
+import type { EngineMark, IfLocked } from '../../../inbox/store/mark.ts';
 import { settlingLimits, type Write, type Written } from '../../../inbox/store/settle.ts';
 import { inTransaction } from '../../../transaction/in-transaction.ts';
 import type { InboxDatabase } from '../driver/database.ts';
@@ -19,7 +20,8 @@ import { FAILED, PENDING, PROCESSING } from '../sql.ts';
  * 2. Ingest takes the same locks before it draws sequences, and creates missing keys. So no message is left without its key.
  * 3. Only `advanceKeys` deletes a committed key, under that lock, and only in a READ COMMITTED transaction.
  *
- * The one exception to rule 1 is a worker that has leased the key and cannot get its lock. See `LockedKeys`.
+ * The one exception to rule 1 is a worker that has leased the key and cannot get its lock. See `LockedKeys` and
+ * `SkippedKeys`.
  */
 export const keyIdentity = ['consumer', 'source', 'partition_key'] as const;
 
@@ -63,19 +65,21 @@ export const shortenIdleLimit: Statement = {
   text: setLocal({ idle_in_transaction_session_timeout: settlingLimits.idleMs }).join(),
 };
 
+export const forUpdate: Record<IfLocked, string> = { wait: 'FOR UPDATE', skip: 'FOR UPDATE SKIP LOCKED' };
+
 /**
  * Locks keys in sorted order, to avoid deadlocks, with one lookup each. Refresh only those that it returns: ingest can
  * create a missing one again.
  */
 export const lockKeys = statement({
   parameters: ['consumers', 'sources', 'partitionKeys'],
-  sql: (names, $) => `
+  sql: (names, $, ifLocked: IfLocked) => `
 SELECT k.consumer, k.source, k.partition_key
 FROM (
   SELECT DISTINCT * FROM unnest(${$.consumers}::text[], ${$.sources}::text[], ${$.partitionKeys}::text[]) AS g (consumer, source, partition_key)
   ORDER BY consumer, source, partition_key
 ) AS g
-CROSS JOIN LATERAL (SELECT * FROM ${names.keys} AS k WHERE ${sameKey('k', 'g')} FOR UPDATE) AS k`,
+CROSS JOIN LATERAL (SELECT * FROM ${names.keys} AS k WHERE ${sameKey('k', 'g')} ${forUpdate[ifLocked]}) AS k`,
 });
 
 const findLocked = statement({
@@ -187,17 +191,15 @@ export function keyValues(keys: readonly KeyLease[]): Record<KeyParameter, unkno
   };
 }
 
-/** Runs a write under rule 1 and ends the given leases: in the transaction `within`, or in a short new one. */
+/** Runs a write under rule 1 and ends the given leases, in a short transaction of its own. */
 export function changeUnderKeys(
   database: InboxDatabase,
   names: Names,
   keys: readonly KeyLease[],
   write?: Write,
-  within?: SqlExecutor,
 ): Promise<Written> {
-  const change = async (executor: SqlExecutor): Promise<Written> => {
-    if (within) await execute(executor, shortenIdleLimit);
-    const { rows } = await execute(executor, lockKeys(names, keyValues(keys)));
+  return inTransaction(database, keyLimits, async (executor) => {
+    const { rows } = await execute(executor, lockKeys(names, keyValues(keys), 'wait'));
     const locked = new Set(rows.map((row) => keyOf(keyIn(row))));
     return await writeAndRefresh(
       executor,
@@ -205,8 +207,22 @@ export function changeUnderKeys(
       keys.filter((key) => locked.has(keyOf(key))),
       write,
     );
-  };
-  return within ? change(within) : inTransaction(database, keyLimits, change);
+  });
+}
+
+/** `MarkStatements.markUnderKey`. */
+export async function markUnderKey(
+  executor: SqlExecutor,
+  names: Names,
+  key: KeyLease,
+  write: Write,
+  ifLocked: IfLocked,
+): Promise<EngineMark | undefined> {
+  await execute(executor, shortenIdleLimit);
+  const locked = await execute(executor, lockKeys(names, keyValues([key]), ifLocked));
+  const isHeld = locked.rows.length > 0;
+  const { rows, nextTypes } = await writeAndRefresh(executor, names, isHeld ? [key] : [], write);
+  return rows.length > 0 ? { nextTypes, skipped: isHeld ? [] : [key] } : undefined;
 }
 
 /** Runs a write under rule 1 on rows that are not leased, and whose keys may no longer exist. */

@@ -1,7 +1,9 @@
 import { TransactionError } from '../../../core/errors.ts';
 import type { SqlExecutor } from '../../../core/executor.ts';
-import { keyLeasesOf } from '../../../inbox/store/keys.ts';
-import type { ClaimedInboxMessage, Marked } from '../../../inbox/store/store.ts';
+import { type DriverRow, textOrNull } from '../../../core/values.ts';
+import { type KeyLease, keyLeasesOf, keyOf } from '../../../inbox/store/keys.ts';
+import type { EngineMark, IfLocked } from '../../../inbox/store/mark.ts';
+import type { ClaimedInboxMessage } from '../../../inbox/store/store.ts';
 import { sqlState } from '../driver/connection-errors.ts';
 import { execute } from '../driver/execute.ts';
 import { type Placeholders, type Statement, statement } from '../driver/statement.ts';
@@ -9,11 +11,13 @@ import type { Names } from '../names.ts';
 import { PROCESSED } from '../sql.ts';
 import {
   advanceKeys,
+  forUpdate,
   givenKeys,
   headFrom,
   headOf,
   KEYS,
   keyIdentity,
+  keyIn,
   keyValues,
   lockKeys,
   sameKey,
@@ -26,11 +30,12 @@ export async function markProcessed(
   executor: SqlExecutor,
   names: Names,
   messages: readonly ClaimedInboxMessage[],
-  last: boolean,
-): Promise<Marked | undefined> {
+  { last, ifLocked }: { readonly last: boolean; readonly ifLocked: IfLocked },
+): Promise<EngineMark | undefined> {
   try {
-    const { rows } = await execute(executor, { ...marking(names, messages), last });
-    return { nextTypes: rows.flatMap(({ next_type }) => (typeof next_type === 'string' ? next_type : [])) };
+    const { rows } = await execute(executor, { ...marking(names, messages, ifLocked), last });
+    const nextTypes = rows.flatMap(({ next_type }) => (typeof next_type === 'string' ? next_type : []));
+    return { nextTypes, skipped: skippedIn(rows, messages) };
   } catch (cause) {
     if (sqlState(cause) === '22P02' && String(cause).includes(LOST)) return undefined;
     if (sqlState(cause) !== '42501') throw cause;
@@ -42,18 +47,29 @@ export async function markProcessed(
   }
 }
 
+/** The keys that a mark's result lists as skipped, with their leases. */
+function skippedIn(rows: readonly DriverRow[], messages: readonly ClaimedInboxMessage[]): KeyLease[] {
+  const json = textOrNull(rows[0]?.['skipped']);
+  if (json === null) return [];
+  const listed: DriverRow[] = JSON.parse(json);
+  const skipped = new Set(listed.map((row) => keyOf(keyIn(row))));
+  return keyLeasesOf(messages).filter((key) => skipped.has(keyOf(key)));
+}
+
 /** A single message has statements of its own, which are cheaper. */
-function marking(names: Names, messages: readonly ClaimedInboxMessage[]): Statement {
+function marking(names: Names, messages: readonly ClaimedInboxMessage[], ifLocked: IfLocked): Statement {
   const [only] = messages.length === 1 ? messages : [];
   if (only?.partitionKey === null) return markOne(names, only);
-  if (only && !only.followed)
-    return { ...markOneAndAdvance(names, only), before: [shortenIdleLimit, lockKey(names, only)] };
+  if (only && !only.followed) {
+    const before = [shortenIdleLimit, lockKey(names, only, ifLocked)];
+    return { ...markOneAndAdvance(names, only, ifLocked), before };
+  }
   const { ids, tokens } = leasesOf(messages);
   const keys = keyValues(keyLeasesOf(messages));
   if (keys.tokens.length === 0) return markMany(names, { ids, tokens });
-  const lock = lockKeys(names, keys);
+  const lock = lockKeys(names, keys, ifLocked);
   const before = [shortenIdleLimit, { ...lock, values: (lock.values as string[][]).map(arrayText) }];
-  return { ...markManyAndAdvance(names, { ids, rowTokens: tokens, ...keys }), before };
+  return { ...markManyAndAdvance(names, { ids, rowTokens: tokens, ...keys }, ifLocked), before };
 }
 
 /** A statement that is sent along takes only text. */
@@ -64,12 +80,15 @@ function arrayText(items: readonly string[]): string {
 const LOST = 'Relaybox lost a lease';
 
 /**
- * The result: the types that are due in the CTE `kept`. It fails unless the CTE `done` has `count` rows, so the server
- * skips a COMMIT that was sent along. Plain SQL cannot raise an error, but a cast can, and it names its input in the log.
+ * The result: the types that are due in the CTE `kept`, and the keys in `given` that are not held. It fails unless the CTE
+ * `done` has `count` rows, so the server skips a COMMIT that was sent along. Plain SQL cannot raise an error, but a cast
+ * can, and it names its input in the log.
  */
 function result(count: string, keyed: boolean): string {
+  const ofKeys = `, n.head_type AS next_type,
+  (SELECT pg_catalog.json_agg(given)::text FROM given WHERE held IS NOT TRUE) AS skipped`;
   return `
-SELECT (CASE WHEN d.marked = ${count} THEN '1' ELSE '${LOST}' END)::int AS whole${keyed ? ', n.head_type AS next_type' : ''}
+SELECT (CASE WHEN d.marked = ${count} THEN '1' ELSE '${LOST}' END)::int AS whole${keyed ? ofKeys : ''}
 FROM (SELECT pg_catalog.count(*) AS marked FROM done) AS d${keyed ? ' LEFT JOIN (SELECT DISTINCT head_type FROM kept WHERE due) AS n ON true' : ''}`;
 }
 
@@ -79,6 +98,20 @@ UPDATE ${names.inbox} AS i SET state = ${PROCESSED}, processed_at_utc = clock_ti
   next_attempt_at_utc = NULL, lost_leases = 0, last_error = NULL
 WHERE ${fence(id, token)}`;
 }
+
+/**
+ * True if the lock that was sent along has got the key `k`. A locked row has its holder's transaction id in `xmax`, and a
+ * row that we have just written has ours in `xmin`, also inside a savepoint.
+ *
+ * A second try at the lock would not tell. It may succeed after the holder has committed a message that this statement's
+ * snapshot lacks. A key that the handler itself locked in another savepoint counts as skipped, which is safe.
+ */
+function isHeld(names: Names, match: string, ifLocked: IfLocked): string {
+  if (ifLocked === 'wait') return 'true';
+  return `(SELECT k.xmax FROM ${names.keys} AS k WHERE ${match} LIMIT 1) = (SELECT written_by FROM done LIMIT 1)`;
+}
+
+const HELD_KEYS = '(SELECT * FROM given WHERE held)';
 
 const ONE = ['rowId', 'lockToken'] as const;
 const KEY = ['consumer', 'source', 'partitionKey'] as const;
@@ -101,21 +134,24 @@ const markOne = statement({
 
 const lockKey = statement({
   parameters: KEY,
-  sql: (names, $) => `SELECT FROM ${names.keys} AS k WHERE ${isKey($)} FOR UPDATE`,
+  sql: (names, $, ifLocked: IfLocked) =>
+    `SELECT FROM ${names.keys} AS k WHERE ${isKey($)} ${forUpdate[ifLocked]}`,
 });
 
 const markOneAndAdvance = statement({
   parameters: [...ONE, ...KEY],
   prepared: true,
   writes: true,
-  sql: (names, $) => `
-WITH done AS (${one(names, $)} RETURNING i.consumer, i.source, i.partition_key, ${$.lockToken}::uuid AS token
-), ${advanceKeys(names, 'done', headOf(names, 'f', `i.id <> ${$.rowId}::uuid`), isKey($))}${result('1', true)}`,
+  sql: (names, $, ifLocked: IfLocked) => `
+WITH done AS (${one(names, $)} RETURNING i.consumer, i.source, i.partition_key, i.xmin AS written_by
+), given AS MATERIALIZED (
+  SELECT consumer, source, partition_key, ${$.lockToken}::uuid AS token, ${isHeld(names, isKey($), ifLocked)} AS held FROM done
+), ${advanceKeys(names, HELD_KEYS, headOf(names, 'f', `i.id <> ${$.rowId}::uuid`), isKey($))}${result('1', true)}`,
 });
 
 /** Every lease has a new token, so ids and tokens need not be paired, and the statement needs no join. */
-function many(names: Names, ids: string, tokens: string): string {
-  return `done AS (${markSql(names, `ANY (${ids}::uuid[])`, `ANY (${tokens}::uuid[])`)} RETURNING true\n)`;
+function many(names: Names, ids: string, tokens: string, returning = 'true'): string {
+  return `done AS (${markSql(names, `ANY (${ids}::uuid[])`, `ANY (${tokens}::uuid[])`)} RETURNING ${returning}\n)`;
 }
 
 const markMany = statement({
@@ -133,8 +169,10 @@ const markManyAndAdvance = statement({
   parameters: ['ids', 'rowTokens', ...KEYS],
   prepared: true,
   writes: true,
-  sql: (names, $) => `
-WITH ${many(names, $.ids, $.rowTokens)}, given AS MATERIALIZED (
-  SELECT g.*, (SELECT k.head_sequence FROM ${names.keys} AS k WHERE ${sameKey('k', 'g')} LIMIT 1) AS head_sequence FROM ${givenKeys($)}
-), ${advanceKeys(names, 'given', headFrom(names, 'f', 'f.head_sequence', `i.id <> ALL (${$.ids}::uuid[])`), keyOfHead)}${result(`pg_catalog.cardinality(${$.ids}::uuid[])`, true)}`,
+  sql: (names, $, ifLocked: IfLocked) => `
+WITH ${many(names, $.ids, $.rowTokens, 'i.xmin AS written_by')}, given AS MATERIALIZED (
+  SELECT g.*, (SELECT k.head_sequence FROM ${names.keys} AS k WHERE ${sameKey('k', 'g')} LIMIT 1) AS head_sequence,
+    ${isHeld(names, sameKey('k', 'g'), ifLocked)} AS held
+  FROM ${givenKeys($)}
+), ${advanceKeys(names, HELD_KEYS, headFrom(names, 'f', 'f.head_sequence', `i.id <> ALL (${$.ids}::uuid[])`), keyOfHead)}${result(`pg_catalog.cardinality(${$.ids}::uuid[])`, true)}`,
 });

@@ -10,7 +10,7 @@ import { addRows } from './add.ts';
 import { claimFollowers, claimHeads, claimUnkeyed } from './claim.ts';
 import { findRows } from './find.ts';
 import { ingestRows } from './ingest.ts';
-import { changeUnderKeys, lockedKeys } from './keys.ts';
+import { changeUnderKeys, lockedKeys, markUnderKey } from './keys.ts';
 import {
   applyKeyPolicy,
   markAvailable,
@@ -54,12 +54,13 @@ export function postgresInboxStore(
     claimUnkeyed: (query) => claimUnkeyed(database, names, query),
     claimHeads: (query, keys) => claimHeads(database, names, query, keys),
     claimFollowers: (query) => claimFollowers(database, names, query),
-    markProcessed: (executor, messages, last) => markProcessed(executor, names, messages, last),
+    markProcessed: (executor, messages, options) => markProcessed(executor, names, messages, options),
+    markUnderKey: (executor, key, write, ifLocked) => markUnderKey(executor, names, key, write, ifLocked),
     failing: (rows) => failing(names, rows),
     releasing: (messages) => releasing(names, messages),
     renew: (messages, leaseMs) => renew(database, names, messages, leaseMs),
     write: (write) => write(database),
-    writeUnderKeys: (keys, write, within) => changeUnderKeys(database, names, keys, write, within),
+    writeUnderKeys: (keys, write) => changeUnderKeys(database, names, keys, write),
     lockedKeys: (keys) => lockedKeys(database, names, keys),
     isLockTimeout: (error) => sqlState(error) === '55P03',
 

@@ -152,7 +152,7 @@ export function repairsOf(runner: StatementRunner): Repairs {
     keys: ([consumer, source, partitionKey]) => probe(checkKeys(names, { consumer, source, partitionKey })),
     refreshKeys: (wrong) =>
       runner.transaction(async (query) => {
-        await refresh(query, names, await query(lockKeys(names, keysIn(wrong))));
+        await refresh(query, names, await query(lockKeys(names, keysIn(wrong), 'wait')));
       }),
     heads: ([consumer, source, partitionKey]) =>
       probe(strandedKeys(names, { consumer, source, partitionKey })),

@@ -1,6 +1,8 @@
 import type { SqlExecutor } from '../../../core/executor.ts';
+import type { DriverRow } from '../../../core/values.ts';
 import type { KeyLease as KeyParts } from '../../../inbox/store/keys.ts';
 import { keyLimits } from '../../../inbox/store/locked-keys.ts';
+import type { EngineMark, IfLocked } from '../../../inbox/store/mark.ts';
 import type { Write, Written } from '../../../inbox/store/settle.ts';
 import { inTransaction } from '../../../transaction/in-transaction.ts';
 import { digestFrom, digestGiven, digestHex } from '../digest.ts';
@@ -24,7 +26,7 @@ import { ascending, never, now } from '../sql.ts';
 //   2. changes the rows,
 //   3. points the key at its head, or deletes the key if it has none (`refreshKeys`). A claim leaves the head as it is.
 // The holder of a key's lock therefore sees all of the key's rows, and none of them is uncommitted.
-// The one exception is a worker that has leased the key and cannot get its lock. See `LockedKeys`.
+// The one exception is a worker that has leased the key and cannot get its lock. See `LockedKeys` and `SkippedKeys`.
 
 /**
  * A key's head: the earlier of its first unfinished row and its first blocking Failed row. Skipped Failed rows are in
@@ -93,19 +95,29 @@ WHERE NOT EXISTS (${headOf(names, 'k.[KeyDigest]')});`;
 
 /**
  * All three steps around an `update` of one row. If that changed the row, it returns `next_type`: the type of the next head,
- * if it is due. It runs once per message, so it uses no table variable: tempdb would create and drop one each time.
+ * if it is due, and `held` unless it skipped the key. It runs once per message, so it uses no table variable: tempdb would
+ * create and drop one each time.
  */
-export function underKey(names: Names, digest: string, token: string, update: string): string {
+export function underKey(
+  names: Names,
+  digest: string,
+  token: string,
+  update: string,
+  ifLocked: IfLocked,
+): string {
   return `
 DECLARE @key BINARY(32) = ${digestGiven(digest)}, @locked INT, @next NVARCHAR(200);
-SELECT @locked = 1 FROM ${names.keys} AS k ${changing} WHERE k.[KeyDigest] = @key;${update};
+SELECT @locked = 1 FROM ${names.keys} AS k ${ifLocked === 'skip' ? reserving : changing} WHERE k.[KeyDigest] = @key;${update};
 IF @@ROWCOUNT = 1
 BEGIN
-  UPDATE k SET ${pointAtHead(token)}, @next = IIF(${headIsDue}, h.[MessageType], NULL)
-  FROM ${names.keys} AS k ${writing} CROSS JOIN (${headOf(names, '@key')}) AS h
-  WHERE k.[KeyDigest] = @key;
-  IF @@ROWCOUNT = 0 DELETE k FROM ${names.keys} AS k ${writing} WHERE k.[KeyDigest] = @key;
-  SELECT @next AS [next_type];
+  IF @locked = 1
+  BEGIN
+    UPDATE k SET ${pointAtHead(token)}, @next = IIF(${headIsDue}, h.[MessageType], NULL)
+    FROM ${names.keys} AS k ${writing} CROSS JOIN (${headOf(names, '@key')}) AS h
+    WHERE k.[KeyDigest] = @key;
+    IF @@ROWCOUNT = 0 DELETE k FROM ${names.keys} AS k ${writing} WHERE k.[KeyDigest] = @key;
+  END;
+  SELECT @next AS [next_type], @locked AS [held];
 END;`;
 }
 
@@ -126,19 +138,30 @@ export function distinctKeys(messages: readonly KeyParts[]): readonly KeyLease[]
   return [...keys.values()];
 }
 
+/** Those keys in `@p1` that a read with this hint finds. */
+function findKeys(names: Names, hint: string): string {
+  return `
+SELECT g.[key] AS [key] FROM ${given}
+INNER LOOP JOIN ${names.keys} AS k ${hint} ON k.[KeyDigest] = ${digestFrom('g.[key]')}`;
+}
+
+/** Tests whether a key is among the rows of `findKeys`. */
+function among(rows: readonly DriverRow[]): (key: KeyParts) => boolean {
+  const found = new Set(rows.map((row) => row['key']));
+  return (key) => found.has(distinctKeys([key])[0]?.key);
+}
+
 /** `LockStatements.lockedKeys`: those that exist, and that a lock which does not wait skips. */
 export async function lockedKeys(
   database: InboxDatabase,
   names: Names,
   keys: readonly KeyParts[],
 ): Promise<KeyParts[]> {
-  const find = (hint: string): string => `
-SELECT g.[key] AS [key] FROM ${given}
-INNER LOOP JOIN ${names.keys} AS k ${hint} ON k.[KeyDigest] = ${digestFrom('g.[key]')}`;
   const json = JSON.stringify(distinctKeys(keys));
-  const { rows } = await database.query(`${find(dirty)}\nEXCEPT${find(reserving)}`, [json]);
-  const locked = new Set(rows.map((row) => row['key']));
-  return keys.filter((key) => locked.has(distinctKeys([key])[0]?.key));
+  const { rows } = await database.query(`${findKeys(names, dirty)}\nEXCEPT${findKeys(names, reserving)}`, [
+    json,
+  ]);
+  return keys.filter(among(rows));
 }
 
 /** All three steps around a write, in the transaction `within`, or in a short new one. */
@@ -154,17 +177,41 @@ export async function changeUnderKeys(
 }
 
 /** All three steps around a write, in an open transaction. */
-export async function underKeys(
+async function underKeys(
   executor: SqlExecutor,
   names: Names,
   keys: readonly KeyLease[],
   write?: Write,
   create = false,
 ): Promise<Written> {
-  const json = JSON.stringify(keys);
-  await executor.query(lockKeys(names, { create }), [json]);
+  await executor.query(lockKeys(names, { create }), [JSON.stringify(keys)]);
+  return await writeAndRefresh(executor, names, keys, write);
+}
+
+/** All three steps around a mark, in its handler's transaction. A key that it skips stays as it is. */
+export async function markUnderKeys(
+  executor: SqlExecutor,
+  names: Names,
+  keys: readonly KeyParts[],
+  write: Write,
+  ifLocked: IfLocked,
+): Promise<Written & EngineMark> {
+  if (ifLocked === 'wait')
+    return { ...(await underKeys(executor, names, distinctKeys(keys), write)), skipped: [] };
+  const { rows } = await executor.query(findKeys(names, reserving), [JSON.stringify(distinctKeys(keys))]);
+  const isHeld = among(rows);
+  const written = await writeAndRefresh(executor, names, distinctKeys(keys.filter(isHeld)), write);
+  return { ...written, skipped: keys.filter((key) => !isHeld(key)) };
+}
+
+async function writeAndRefresh(
+  executor: SqlExecutor,
+  names: Names,
+  keys: readonly KeyLease[],
+  write?: Write,
+): Promise<Written> {
   const written = await write?.(executor);
-  const { rows } = await executor.query(refreshKeys(names), [json]);
+  const { rows } = await executor.query(refreshKeys(names), [JSON.stringify(keys)]);
   const due = rows.filter((row) => row['due'] === 1).map((row) => String(row['head_type']));
   return { rows: written?.rows ?? [], nextTypes: [...new Set(due)] };
 }

@@ -1,13 +1,14 @@
 import type { SqlExecutor } from '../../../core/executor.ts';
 import type { DriverRow } from '../../../core/values.ts';
-import { keyLeasesOf } from '../../../inbox/store/keys.ts';
+import { type KeyLease, keyLeasesOf } from '../../../inbox/store/keys.ts';
+import type { EngineMark, IfLocked } from '../../../inbox/store/mark.ts';
 import { type FailureRow, KEPT_ATTEMPTS, type Write } from '../../../inbox/store/settle.ts';
-import type { ClaimedInboxMessage, Marked } from '../../../inbox/store/store.ts';
+import type { ClaimedInboxMessage } from '../../../inbox/store/store.ts';
 import { digestOf } from '../digest.ts';
 import { besides, writing } from '../hints.ts';
 import type { Names } from '../names.ts';
 import { idText, iso, later, now } from '../sql.ts';
-import { distinctKeys, underKey, underKeys } from './keys.ts';
+import { markUnderKeys, underKey } from './keys.ts';
 
 /**
  * Guards every write after a claim. The time is the start of the statement. If the statement then waits for another
@@ -28,19 +29,34 @@ export async function markProcessed(
   executor: SqlExecutor,
   names: Names,
   messages: readonly ClaimedInboxMessage[],
-): Promise<Marked | undefined> {
+  ifLocked: IfLocked,
+): Promise<EngineMark | undefined> {
   const [only] = messages.length === 1 ? messages : [];
+  const keys = keyLeasesOf(messages);
   if (only && !only.followed) {
-    const row = await markOne(executor, names, only);
-    return row && { nextTypes: typeof row['next_type'] === 'string' ? [row['next_type']] : [] };
+    const row = await markOne(executor, names, only, ifLocked);
+    if (row === undefined) return undefined;
+    const nextTypes = typeof row['next_type'] === 'string' ? [row['next_type']] : [];
+    return { nextTypes, skipped: row['held'] === 1 ? [] : keys };
   }
   const write = updating(names, processed, messages);
-  const keys = distinctKeys(keyLeasesOf(messages));
-  const { rows, nextTypes } =
+  const { rows, ...marked } =
     keys.length > 0
-      ? await underKeys(executor, names, keys, write)
-      : { ...(await write(executor)), nextTypes: [] };
-  return rows.length === messages.length ? { nextTypes } : undefined;
+      ? await markUnderKeys(executor, names, keys, write, ifLocked)
+      : { rows: (await write(executor)).rows, nextTypes: [], skipped: [] };
+  return rows.length === messages.length ? marked : undefined;
+}
+
+/** `MarkStatements.markUnderKey`. */
+export async function markUnderKey(
+  executor: SqlExecutor,
+  names: Names,
+  key: KeyLease,
+  write: Write,
+  ifLocked: IfLocked,
+): Promise<EngineMark | undefined> {
+  const { rows, ...marked } = await markUnderKeys(executor, names, [key], write, ifLocked);
+  return rows.length > 0 ? marked : undefined;
 }
 
 /** A single message takes one round trip, also with a key. */
@@ -48,6 +64,7 @@ async function markOne(
   executor: SqlExecutor,
   names: Names,
   { consumer, source, partitionKey, rowId, lockToken }: ClaimedInboxMessage,
+  ifLocked: IfLocked,
 ): Promise<DriverRow | undefined> {
   const token = 'CONVERT(UNIQUEIDENTIFIER, @p2)';
   const mark = (output: string): string => `
@@ -57,7 +74,7 @@ FROM ${names.inbox} AS i ${writing}
 WHERE i.[Id] = CONVERT(UNIQUEIDENTIFIER, @p1) AND ${fence(token)}`;
   if (partitionKey === null)
     return (await executor.query(mark('OUTPUT 1 AS [done]'), [rowId, lockToken])).rows[0];
-  const { rows } = await executor.query(underKey(names, '@p3', token, mark('')), [
+  const { rows } = await executor.query(underKey(names, '@p3', token, mark(''), ifLocked), [
     rowId,
     lockToken,
     digestOf(consumer, source, partitionKey),

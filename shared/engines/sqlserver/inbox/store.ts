@@ -22,7 +22,7 @@ import { keyLeases } from './lease-keys.ts';
 import { limitStatements } from './limits.ts';
 import { receipts } from './receipts.ts';
 import { renew } from './renew.ts';
-import { failing, markProcessed, releasing } from './settle.ts';
+import { failing, markProcessed, markUnderKey, releasing } from './settle.ts';
 import { surveyStatements } from './survey.ts';
 
 /** The inbox on SQL Server. */
@@ -54,15 +54,15 @@ export function sqlServerInboxStore<Tx>(
     claimUnkeyed: (query) => claimUnkeyed(source, names, query),
     claimHeads: (query, keys) => claimHeads(source, names, query, keys),
     claimFollowers: (query) => claimFollowers(source, names, query),
-    markProcessed: (executor, messages) => markProcessed(hinted(executor, names), names, messages),
+    markProcessed: (executor, messages, { ifLocked }) =>
+      markProcessed(hinted(executor, names), names, messages, ifLocked),
+    markUnderKey: (executor, key, write, ifLocked) =>
+      markUnderKey(hinted(executor, names), names, key, write, ifLocked),
     failing: (rows) => failing(names, rows),
     releasing: (messages) => releasing(names, messages),
     renew: (messages, leaseMs) => renew(source, names, messages, leaseMs),
     write: (write) => write(source),
-    writeUnderKeys: (keys, write, within) =>
-      changeUnderKeys(source, names, distinctKeys(keys), write, {
-        within: within && hinted(within, names),
-      }),
+    writeUnderKeys: (keys, write) => changeUnderKeys(source, names, distinctKeys(keys), write),
     lockedKeys: (keys) => lockedKeys(source, names, keys),
     isLockTimeout: lockConflict,
 

@@ -41,6 +41,23 @@ describe('the COMMIT goes along with the mark', () => {
     await proxy.close();
   });
 
+  test.each([
+    ['a message', inboxHandler, 'SELECT 1'],
+    ['a batch', inboxBatchHandler, 'SELECT 1'],
+    ['a message whose handler leaves a savepoint open', inboxHandler, 'SAVEPOINT s'],
+  ])('and so does the return of a free key, for %s', async (_, handlerOf, statement) => {
+    await ingest(2, { partitionKey: 'k' });
+    const handler = handlerOf(optionsFor(db.url), async (_, { tx }) => void (await tx.query(statement)));
+    // A key that is given back after the commit has another transaction id than its message.
+    await db.inbox.ingest([inboxRow({ partitionKey: 'k', messageType: 'order.paid' })]);
+    expect(await handler({})).toMatchObject({ handled: 2 });
+    const writers = await db.sql({
+      postgres: `SELECT xmin::text FROM ${db.tables.keys} UNION
+        (SELECT xmin::text FROM ${db.tables.inbox} WHERE state = 2 ORDER BY sequence DESC LIMIT 1)`,
+    });
+    expect(writers).toHaveLength(1);
+  });
+
   test.each([null, 'k'])('but not if the lease is lost (key: %s)', async (partitionKey) => {
     await ingest(1, { partitionKey });
     const handler = inboxHandler(optionsFor(db.url), async ({ attempt }, { tx }) => {

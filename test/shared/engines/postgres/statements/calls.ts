@@ -27,6 +27,7 @@ import { Floors } from '../../../../../shared/engines/postgres/outbox/floors.ts'
 import { outboxReads } from '../../../../../shared/engines/postgres/outbox/read.ts';
 import { postgresOutboxStore } from '../../../../../shared/engines/postgres/outbox/store.ts';
 import { insertRows, postgresProducer } from '../../../../../shared/engines/postgres/producer.ts';
+import { SkippedKeys } from '../../../../../shared/inbox/store/skipped-keys.ts';
 import { boxOf } from '../../../../../shared/operations/erase/stored.ts';
 import type { ListQuery } from '../../../../../shared/operations/port.ts';
 import { claimedMessage } from '../../../../../shared/outbox/store/rows.ts';
@@ -146,12 +147,15 @@ export async function inbox(database: PostgresDatabase, note: Note): Promise<voi
   );
   for (const batch of [claimed, claimed.map((message) => ({ ...message, partitionKey: null }))]) {
     const own = await store.begin(limits);
-    await step('mark a batch', () => markProcessed(own.executor, names, batch, false));
+    await step('mark a batch', () =>
+      markProcessed(own.executor, names, batch, { last: false, ifLocked: 'skip' }),
+    );
     await own.rollback();
   }
   await step('renew', () => store.renew(claimed, 30_000));
 
   const transaction = await store.begin(limits);
+  new SkippedKeys({ limitMs: 1_000, signal: new AbortController().signal }).allowIn(transaction);
   for (const message of claimed)
     await step('mark Processed', () => store.markProcessed(transaction, message));
   for (const message of claimed)

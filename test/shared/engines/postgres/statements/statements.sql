@@ -1041,19 +1041,21 @@ FROM (
   SELECT DISTINCT * FROM unnest($1::text[], $2::text[], $3::text[]) AS g (consumer, source, partition_key)
   ORDER BY consumer, source, partition_key
 ) AS g
-CROSS JOIN LATERAL (SELECT * FROM "public"."inbox_keys" AS k WHERE k.consumer::text = g.consumer::text AND k.source::text = g.source::text AND k.partition_key::text = g.partition_key::text FOR UPDATE) AS k;
+CROSS JOIN LATERAL (SELECT * FROM "public"."inbox_keys" AS k WHERE k.consumer::text = g.consumer::text AND k.source::text = g.source::text AND k.partition_key::text = g.partition_key::text FOR UPDATE SKIP LOCKED) AS k;
 
 -- inbox: mark a batch | prepared | settings restored before it runs
 WITH done AS (
 UPDATE "public"."inbox_messages" AS i SET state = 2, processed_at_utc = clock_timestamp(), retry_count = greatest(i.retry_count - 1, 0), lock_token = NULL, locked_until_utc = NULL,
   next_attempt_at_utc = NULL, lost_leases = 0, last_error = NULL
-WHERE i.id = ANY ($1::uuid[]) AND i.lock_token = ANY ($2::uuid[]) AND i.state = 1 AND i.locked_until_utc > clock_timestamp() RETURNING true
+WHERE i.id = ANY ($1::uuid[]) AND i.lock_token = ANY ($2::uuid[]) AND i.state = 1 AND i.locked_until_utc > clock_timestamp() RETURNING i.xmin AS written_by
 ), given AS MATERIALIZED (
-  SELECT g.*, (SELECT k.head_sequence FROM "public"."inbox_keys" AS k WHERE k.consumer::text = g.consumer::text AND k.source::text = g.source::text AND k.partition_key::text = g.partition_key::text LIMIT 1) AS head_sequence FROM unnest($3::text[], $4::text[], $5::text[], $6::uuid[]) AS g (consumer, source, partition_key, token)
+  SELECT g.*, (SELECT k.head_sequence FROM "public"."inbox_keys" AS k WHERE k.consumer::text = g.consumer::text AND k.source::text = g.source::text AND k.partition_key::text = g.partition_key::text LIMIT 1) AS head_sequence,
+    (SELECT k.xmax FROM "public"."inbox_keys" AS k WHERE k.consumer::text = g.consumer::text AND k.source::text = g.source::text AND k.partition_key::text = g.partition_key::text LIMIT 1) = (SELECT written_by FROM done LIMIT 1) AS held
+  FROM unnest($3::text[], $4::text[], $5::text[], $6::uuid[]) AS g (consumer, source, partition_key, token)
 ), heads AS (
   SELECT f.consumer, f.source, f.partition_key, f.token, h.id, h.sequence, h.message_type, h.state, h.next_attempt_at_utc,
     h.id IS NULL AND current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') AS empty
-  FROM given AS f LEFT JOIN LATERAL ((SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
+  FROM (SELECT * FROM given WHERE held) AS f LEFT JOIN LATERAL ((SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
       i.max_retries, i.lost_leases, i.final_attempt, octet_length(i.payload) AS bytes
     FROM "public"."inbox_messages" AS i
     WHERE i.consumer::text = f.consumer::text AND i.source::text = f.source::text AND i.partition_key::text = f.partition_key::text AND i.partition_key IS NOT NULL AND (i.processed_at_utc IS NULL OR i.blocks_key) AND i.state IN (0, 1, 3) AND i.id <> ALL ($1::uuid[]) AND i.sequence >= f.head_sequence
@@ -1074,7 +1076,8 @@ WHERE i.id = ANY ($1::uuid[]) AND i.lock_token = ANY ($2::uuid[]) AND i.state = 
   FROM heads AS h WHERE k.consumer::text = ANY (ARRAY[h.consumer]) AND k.source::text = ANY (ARRAY[h.source]) AND k.partition_key::text = ANY (ARRAY[h.partition_key]) AND NOT h.empty
   RETURNING k.head_type, NOT k.blocked AND (k.next_attempt_at_utc IS NULL OR k.next_attempt_at_utc <= clock_timestamp()) AS due
 )
-SELECT (CASE WHEN d.marked = pg_catalog.cardinality($1::uuid[]) THEN '1' ELSE 'Relaybox lost a lease' END)::int AS whole, n.head_type AS next_type
+SELECT (CASE WHEN d.marked = pg_catalog.cardinality($1::uuid[]) THEN '1' ELSE 'Relaybox lost a lease' END)::int AS whole, n.head_type AS next_type,
+  (SELECT pg_catalog.json_agg(given)::text FROM given WHERE held IS NOT TRUE) AS skipped
 FROM (SELECT pg_catalog.count(*) AS marked FROM done) AS d LEFT JOIN (SELECT DISTINCT head_type FROM kept WHERE due) AS n ON true;
 
 -- inbox: mark a batch | prepared
@@ -1105,17 +1108,19 @@ WITH renewed AS (
 SELECT id FROM renewed;
 
 -- inbox: mark Processed | prepared
-SELECT FROM "public"."inbox_keys" AS k WHERE k.consumer::text = $1::text AND k.source::text = $2::text AND k.partition_key::text = $3::text FOR UPDATE;
+SELECT FROM "public"."inbox_keys" AS k WHERE k.consumer::text = $1::text AND k.source::text = $2::text AND k.partition_key::text = $3::text FOR UPDATE SKIP LOCKED;
 
 -- inbox: mark Processed | prepared | settings restored before it runs
 WITH done AS (
 UPDATE "public"."inbox_messages" AS i SET state = 2, processed_at_utc = clock_timestamp(), retry_count = greatest(i.retry_count - 1, 0), lock_token = NULL, locked_until_utc = NULL,
   next_attempt_at_utc = NULL, lost_leases = 0, last_error = NULL
-WHERE i.id = $1::uuid AND i.lock_token = $2::uuid AND i.state = 1 AND i.locked_until_utc > clock_timestamp() RETURNING i.consumer, i.source, i.partition_key, $2::uuid AS token
+WHERE i.id = $1::uuid AND i.lock_token = $2::uuid AND i.state = 1 AND i.locked_until_utc > clock_timestamp() RETURNING i.consumer, i.source, i.partition_key, i.xmin AS written_by
+), given AS MATERIALIZED (
+  SELECT consumer, source, partition_key, $2::uuid AS token, (SELECT k.xmax FROM "public"."inbox_keys" AS k WHERE k.consumer::text = $3::text AND k.source::text = $4::text AND k.partition_key::text = $5::text LIMIT 1) = (SELECT written_by FROM done LIMIT 1) AS held FROM done
 ), heads AS (
   SELECT f.consumer, f.source, f.partition_key, f.token, h.id, h.sequence, h.message_type, h.state, h.next_attempt_at_utc,
     h.id IS NULL AND current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') AS empty
-  FROM done AS f LEFT JOIN LATERAL (SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
+  FROM (SELECT * FROM given WHERE held) AS f LEFT JOIN LATERAL (SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
       i.max_retries, i.lost_leases, i.final_attempt, octet_length(i.payload) AS bytes
     FROM "public"."inbox_messages" AS i
     WHERE i.consumer::text = f.consumer::text AND i.source::text = f.source::text AND i.partition_key::text = f.partition_key::text AND i.partition_key IS NOT NULL AND (i.processed_at_utc IS NULL OR i.blocks_key) AND i.state IN (0, 1, 3) AND i.id <> $1::uuid
@@ -1132,7 +1137,8 @@ WHERE i.id = $1::uuid AND i.lock_token = $2::uuid AND i.state = 1 AND i.locked_u
   FROM heads AS h WHERE k.consumer::text = $3::text AND k.source::text = $4::text AND k.partition_key::text = $5::text AND NOT h.empty
   RETURNING k.head_type, NOT k.blocked AND (k.next_attempt_at_utc IS NULL OR k.next_attempt_at_utc <= clock_timestamp()) AS due
 )
-SELECT (CASE WHEN d.marked = 1 THEN '1' ELSE 'Relaybox lost a lease' END)::int AS whole, n.head_type AS next_type
+SELECT (CASE WHEN d.marked = 1 THEN '1' ELSE 'Relaybox lost a lease' END)::int AS whole, n.head_type AS next_type,
+  (SELECT pg_catalog.json_agg(given)::text FROM given WHERE held IS NOT TRUE) AS skipped
 FROM (SELECT pg_catalog.count(*) AS marked FROM done) AS d LEFT JOIN (SELECT DISTINCT head_type FROM kept WHERE due) AS n ON true;
 
 -- inbox: mark Processed | prepared | settings restored before it runs
@@ -1208,6 +1214,14 @@ RETURNING i.id;
 
 -- inbox: release
 BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = 5000; SET LOCAL lock_timeout = 1000; SET LOCAL statement_timeout = 15000; SHOW transaction_read_only;
+
+-- inbox: release
+SELECT k.consumer, k.source, k.partition_key
+FROM (
+  SELECT DISTINCT * FROM unnest($1::text[], $2::text[], $3::text[]) AS g (consumer, source, partition_key)
+  ORDER BY consumer, source, partition_key
+) AS g
+CROSS JOIN LATERAL (SELECT * FROM "public"."inbox_keys" AS k WHERE k.consumer::text = g.consumer::text AND k.source::text = g.source::text AND k.partition_key::text = g.partition_key::text FOR UPDATE) AS k;
 
 -- inbox: find locked keys
 SELECT g.* FROM unnest($1::text[], $2::text[], $3::text[]) AS g (consumer, source, partition_key)

@@ -1,0 +1,80 @@
+import type { SqlExecutor } from '../../core/executor.ts';
+import type { Transaction } from '../../transaction/transaction.ts';
+import { hasKey, type KeyLease } from './keys.ts';
+import type { LockedKeys } from './locked-keys.ts';
+import { endedRow, type SettleStatements, type Write } from './settle.ts';
+import { SkippedKeys } from './skipped-keys.ts';
+import type { ClaimedInboxMessage, InboxStore, Marked } from './store.ts';
+
+/** What a mark does about a key that another transaction has locked. */
+export type IfLocked = 'skip' | 'wait';
+
+/** A mark as an engine reports it. */
+export interface EngineMark extends Marked {
+  /** The keys that it did not get, and has left as they were. */
+  readonly skipped: readonly KeyLease[];
+}
+
+/**
+ * How an engine writes in a handler's transaction. Both methods return nothing if a lease was lost, and the transaction
+ * must then be rolled back.
+ */
+export interface MarkStatements extends Pick<SettleStatements, 'failing'> {
+  /** If `last` is true, the transaction's COMMIT may go along. */
+  markProcessed(
+    executor: SqlExecutor,
+    messages: readonly ClaimedInboxMessage[],
+    options: { readonly last: boolean; readonly ifLocked: IfLocked },
+  ): Promise<EngineMark | undefined>;
+  /** Locks a key, runs the write for one of its messages, and ends the key's lease. */
+  markUnderKey(
+    executor: SqlExecutor,
+    key: KeyLease,
+    write: Write,
+    ifLocked: IfLocked,
+  ): Promise<EngineMark | undefined>;
+}
+
+type Marks<Tx> = Required<Pick<InboxStore<Tx>, 'markProcessed' | 'commitProcessed' | 'markEnded'>>;
+
+/** The marks of an inbox store, on an engine's statements. */
+export function marks<Tx>(engine: MarkStatements, locked: LockedKeys): Marks<Tx> {
+  async function mark(
+    transaction: Transaction<Tx>,
+    write: (ifLocked: IfLocked) => Promise<EngineMark | undefined>,
+  ): Promise<Marked | undefined> {
+    const skippedKeys = SkippedKeys.of(transaction);
+    const marked = await write(skippedKeys ? 'skip' : 'wait');
+    if (marked === undefined) return undefined;
+    skippedKeys?.note(marked.skipped, locked);
+    return { nextTypes: marked.nextTypes };
+  }
+
+  function processed(transaction: Transaction<Tx>, messages: readonly ClaimedInboxMessage[], last: boolean) {
+    return mark(transaction, (ifLocked) =>
+      engine.markProcessed(transaction.executor, messages, { last, ifLocked }),
+    );
+  }
+
+  return {
+    markProcessed: (transaction, message) => processed(transaction, [message], false),
+
+    async commitProcessed(transaction, messages) {
+      const marked = await processed(transaction, messages, true).catch(async (error) => {
+        await transaction.rollback();
+        throw error;
+      });
+      await (marked ? transaction.commit() : transaction.rollback());
+      return marked;
+    },
+
+    async markEnded(transaction, message, policy) {
+      const { executor } = transaction;
+      const write = engine.failing([endedRow(message, policy)]);
+      if (hasKey(message))
+        return await mark(transaction, (ifLocked) => engine.markUnderKey(executor, message, write, ifLocked));
+      const { rows } = await write(executor);
+      return rows.length > 0 ? { nextTypes: [] } : undefined;
+    },
+  };
+}

@@ -1,0 +1,60 @@
+import { Deadline } from '../../core/deadline.ts';
+import type { Transaction } from '../../transaction/transaction.ts';
+import type { KeyLease } from './keys.ts';
+import { keyLimits, type LockedKeys } from './locked-keys.ts';
+
+/** How long an attempt may last, and the signal for a shutdown. */
+interface Limits {
+  readonly limitMs: number;
+  readonly signal: AbortSignal;
+}
+
+/** The transaction carries this past the store's port, and through any store that wraps a built-in one. */
+const allowed = new WeakMap<Transaction<unknown>, SkippedKeys>();
+
+/**
+ * The keys that an attempt's mark has skipped, because another transaction had locked them.
+ *
+ * A handler's transaction holds the application's locks, so a mark that waited for a key could deadlock. The mark leaves
+ * such a key leased, and the worker gives it back after the commit, when it holds no lock. If the process ends between
+ * the two, the key waits for its lease to expire. The next claim reads the head again, so the order holds.
+ *
+ * Other callers of the store give nothing back, so their marks wait for the key.
+ */
+export class SkippedKeys {
+  readonly #limit: Deadline;
+  readonly #shutdown: AbortSignal;
+  #skipped: { readonly keys: readonly KeyLease[]; readonly owner: LockedKeys }[] = [];
+
+  constructor({ limitMs, signal }: Limits) {
+    this.#limit = Deadline.in(limitMs);
+    this.#shutdown = signal;
+  }
+
+  /** Where a mark in this transaction notes the keys that it skips. Undefined if it must wait for them. */
+  static of(transaction: Transaction<unknown>): SkippedKeys | undefined {
+    return allowed.get(transaction);
+  }
+
+  /** Lets the marks of this transaction skip keys. It replaces the attempt's previous transaction, which was undone. */
+  allowIn(transaction: Transaction<unknown>): void {
+    this.#skipped = [];
+    allowed.set(transaction, this);
+  }
+
+  note(keys: readonly KeyLease[], owner: LockedKeys): void {
+    if (keys.length > 0) this.#skipped.push({ keys, owner });
+  }
+
+  /**
+   * Call it after the commit. Returns the types now due in the keys, and never rejects. It waits for as long as the
+   * attempt may last, because the next invocation may reach another process, which does not know of these keys.
+   */
+  async giveBack(): Promise<readonly string[]> {
+    const mayWait = (): boolean => !this.#shutdown.aborted && this.#limit.remainingMs() > keyLimits.lockMs;
+    const nextTypes: string[] = [];
+    for (const { keys, owner } of this.#skipped)
+      nextTypes.push(...(await owner.queueToGiveBack(keys, mayWait)));
+    return nextTypes;
+  }
+}
