@@ -34,6 +34,11 @@ async function build(): Promise<Stage> {
   const db = await engine.createDatabase();
   const stage = { db, gates: [await Gate.before(db.url), await Gate.before(db.url)] } as const;
   stages.push(stage);
+  // The application's row, which its requests and its handlers share.
+  await db.sql({
+    postgres: 'CREATE TABLE orders AS SELECT 0 AS version',
+    sqlserver: 'SELECT 0 AS [Version] INTO dbo.Orders',
+  });
   // The first lease creates the buckets' rows, in statements that later ones do not need.
   const lease = await db.outbox.lease({ destination: DESTINATION, limit: 1, leaseMs: 1, buckets: [0] });
   if (lease) await db.outbox.release(lease);

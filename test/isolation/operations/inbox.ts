@@ -248,10 +248,10 @@ export const inboxOperations: readonly Operation[] = [
   },
 ];
 
-function note(id: string, partitionKey?: string): NewInboxMessage {
+export function note(id: string, partitionKey?: string): NewInboxMessage {
   return { source: SOURCE, id, messageType: 'note', payload: {}, ...(partitionKey && { partitionKey }) };
 }
 
-function to({ consumer }: Instance, messages: readonly NewInboxMessage[]): NewInboxMessage[] {
+export function to({ consumer }: Instance, messages: readonly NewInboxMessage[]): NewInboxMessage[] {
   return messages.map((message) => ({ ...message, consumer }));
 }

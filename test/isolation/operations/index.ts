@@ -2,8 +2,14 @@ import { eraseOperations } from './erase.ts';
 import { inboxOperations } from './inbox.ts';
 import type { Operation } from './operation.ts';
 import { outboxOperations } from './outbox.ts';
+import { sharedRowOperations } from './shared-row.ts';
 
 export { meet, type Operation } from './operation.ts';
 
 /** Everything that writes. A new entry meets every other entry, and loses its connection at each statement. */
-export const operations: readonly Operation[] = [...inboxOperations, ...outboxOperations, ...eraseOperations];
+export const operations: readonly Operation[] = [
+  ...inboxOperations,
+  ...outboxOperations,
+  ...eraseOperations,
+  ...sharedRowOperations,
+];

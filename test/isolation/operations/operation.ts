@@ -9,6 +9,7 @@ import { type Given, idOf } from '../rows.ts';
 type Thing =
   | `inbox ${'key a' | 'keys a and b' | 'id x' | 'lane'}`
   | `outbox ${'key k' | 'ids x and y' | 'reminder' | 'lane'}`
+  | `row ${'before' | 'after'} an add`
   | 'receipt';
 
 export interface Operation {
