@@ -17,6 +17,8 @@ const STILL_RUNNING =
 export class TransactionScope<Tx> {
   /** What the work has yet to end before it may be committed. Set by `Nesting`. */
   unfinished: string | undefined;
+  /** Called when the scope closes. Set by the calls that join it. */
+  onClose: (() => void) | undefined;
   readonly #transaction: () => Transaction<Tx> | Promise<Transaction<Tx>>;
   readonly #pending = new Set<Promise<unknown>>();
   #last: Promise<unknown> = Promise.resolve();
@@ -115,6 +117,7 @@ export class TransactionScope<Tx> {
     this.#closed ??= reason;
     // The attempt's own error reports these. Left unhandled, their rejections would end the process.
     for (const statement of this.#pending) statement.catch(ignore);
+    this.onClose?.();
   }
 
   #queue<T>(work: () => Promise<T>): Promise<T> {

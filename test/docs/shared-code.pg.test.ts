@@ -19,8 +19,8 @@ afterAll(() => box.close().then(() => void vi.unstubAllEnvs()));
 
 test('the shared refund commits alone from an API, and with the mark from a handler', async () => {
   const warnings = watchWarnings();
-  const { refund, handler } = await import(`${extract('../producing')}/refunds.ts`);
-  await refund('from the API');
+  const { api, handler } = await import(`${extract('../producing')}/refunds.ts`);
+  await api({ orderId: 'from the API' }, box.context());
   await box.deliver(handler, 'order.cancelled', { orderId: 'from the handler' }, { id: 'cause' });
   const rows = await box.query(
     `SELECT order_id, xmin = (SELECT xmin FROM inbox_messages) AS with_mark FROM refunds ORDER BY 1`,

@@ -61,6 +61,8 @@ export interface AttemptTools<Tx> {
   readonly signal: AbortSignal;
   /** Sets what happens once the transaction has committed, such as a wake. The action must not reject. */
   afterCommit(action: () => Promise<void>): void;
+  /** Aborts `signal`. Whatever the work then throws, the attempt ends as `unsafe join`. */
+  interrupt(reason: string): void;
 }
 
 /** The work of an attempt. It returns how to end its transaction. */
@@ -121,6 +123,7 @@ class Attempt<Tx, T> {
   #refused = false;
   /** What the work threw. */
   #thrown: AttemptFailure | undefined;
+  #interrupted: AttemptFailure | undefined;
   #afterCommit: (() => Promise<void>) | undefined;
 
   constructor(options: AttemptOptions<Tx>, limit: Deadline) {
@@ -159,6 +162,10 @@ class Attempt<Tx, T> {
       signal: this.#stop.signal,
       afterCommit: (action) => {
         this.#afterCommit = action;
+      },
+      interrupt: (reason) => {
+        this.#interrupted = { cause: 'unsafe join', reason };
+        this.#stop.abort(new Error(reason));
       },
     });
     if (this.#state === 'cut' || this.#endedInside()) return await this.#fail(undefined);
@@ -231,7 +238,7 @@ class Attempt<Tx, T> {
   }
 
   #outOfTime(): AttemptEnd<never> {
-    const failure = interruption(this.#options) ?? whyCut(this.#options, this.#thrown);
+    const failure = interruption(this.#options) ?? this.#interrupted ?? whyCut(this.#options, this.#thrown);
     return this.#endedInside() ?? { kind: 'failure', failure };
   }
 }

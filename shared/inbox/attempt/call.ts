@@ -5,7 +5,7 @@ import type { AttemptTools } from './attempt.ts';
 import { refuseWrongReturn } from './returned.ts';
 
 /** What a call of application code runs with. */
-export interface Call<Tx> extends Pick<AttemptTools<Tx>, 'signal' | 'afterCommit'> {
+export interface Call<Tx> extends Pick<AttemptTools<Tx>, 'signal' | 'afterCommit' | 'interrupt'> {
   readonly transaction: Transaction<Tx>;
   readonly logger: Logger;
 }

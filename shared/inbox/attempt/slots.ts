@@ -1,29 +1,47 @@
 import type { Logger } from '../../core/telemetry.ts';
 
+/** How long an attempt may wait at a `Gate`. */
+export interface Patience {
+  readonly limitMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** What every attempt of a function passes, in all of its runs. */
+export interface Gate {
+  /** True once it lets only one attempt through at a time. */
+  readonly single: boolean;
+  /** Resolves to undefined, without calling `attempt`, if its turn does not come in time. */
+  pass<Result>(patience: Patience, attempt: () => Promise<Result>): Promise<Result | undefined>;
+}
+
+export const openGate: Gate = { single: false, pass: (_, attempt) => attempt() };
+
 /**
  * The scheduler of `inboxHandler`, `inboxBatchHandler` and `sqsConsumer`. It runs a limited number of jobs at once, each
  * with one connection, and gives a slot to the next job as soon as it is free.
  */
 export class Slots {
   readonly #logger: Logger;
+  readonly #gate: Gate;
   readonly #waiting: (() => void)[] = [];
   #size: number;
   #running = 0;
   /** Why the latest slot was closed. */
   #refusal: string | undefined;
 
-  constructor(size: number, logger: Logger) {
+  constructor(size: number, logger: Logger, gate = openGate) {
     this.#size = size;
     this.#logger = logger;
+    this.#gate = gate;
   }
 
   get size(): number {
-    return this.#size;
+    return this.#gate.single ? 1 : this.#size;
   }
 
   /** How many more jobs would start at once. */
   get free(): number {
-    return this.#size - this.#running;
+    return Math.max(0, this.size - this.#running);
   }
 
   /** True if no job waits for a slot. */
@@ -38,7 +56,7 @@ export class Slots {
     try {
       return await job();
     } finally {
-      const next = this.#waiting.shift();
+      const next = this.#running > this.size ? undefined : this.#waiting.shift();
       if (next) next();
       else this.#running--;
     }

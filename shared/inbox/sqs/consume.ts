@@ -14,7 +14,7 @@ import { type AttemptFailure, CAUSES } from '../attempt/causes.ts';
 import type { ClassifyOptions } from '../attempt/classify.ts';
 import { messageLogger } from '../attempt/log-fields.ts';
 import { type Reading, readMessage, type UnreadMessage } from '../attempt/read.ts';
-import { fits, isFullTime, Slots } from '../attempt/slots.ts';
+import { fits, type Gate, isFullTime, openGate, Slots } from '../attempt/slots.ts';
 import type { FullInboxStore } from '../store/store.ts';
 import { consumedFormerly } from './earlier-releases.ts';
 import { notStored } from './ingest.ts';
@@ -52,6 +52,7 @@ export interface ConsumeOptions<Payload, Tx>
   readonly delay?: ((records: readonly DelayedRecord[]) => Promise<void>) | undefined;
   /** How many records, or FIFO groups, run at once. @default 4 */
   readonly parallelism?: number | undefined;
+  readonly gate?: Gate;
   readonly deadline: Deadline;
   /** Kept free before the deadline, to respond in time. @default 1,500 */
   readonly marginMs?: number;
@@ -63,6 +64,11 @@ export interface ConsumeOptions<Payload, Tx>
 }
 
 type Skipped = 'Duplicates' | 'DuplicatesThatDiffer';
+
+interface Attempted {
+  readonly end: AttemptEnd<Skipped | undefined>;
+  readonly ms: number;
+}
 
 /** Why a record stays on the queue. */
 interface Unfinished {
@@ -177,12 +183,12 @@ class RecordConsumer<Payload, Tx> {
       reader.note('HopLimit', record, message);
       return { because: 'message' };
     }
-    const began = performance.now();
-    const end = await processSpan(
-      () => queueSubject(record, this.#options.consumer, [message]),
-      () => this.#attempt(record, message),
-    );
-    const ms = performance.now() - began;
+    const attempted = await this.#attemptInTurn(record, message);
+    if (!attempted) return this.#obstacle() ?? { because: 'time' };
+    const { end, ms } = attempted;
+    // It runs again here, because the queue would count another receive.
+    if (end.kind === 'failure' && end.failure.cause === 'unsafe join')
+      return await this.#handle(record, message);
     if (end.kind === 'undone') {
       reader.note(end.value ?? 'Duplicates', record, message);
       return undefined;
@@ -195,6 +201,20 @@ class RecordConsumer<Payload, Tx> {
     this.#slowestMs = Math.max(this.#slowestMs, ms);
     reader.telemetry.count('Handled', 1, reader.laneOf(message));
     return undefined;
+  }
+
+  /** Resolves to undefined if the message cannot start. */
+  #attemptInTurn(record: SqsRecord, message: ReadMessage): Promise<Attempted | undefined> {
+    const { gate = openGate, signal, consumer } = this.#options;
+    return gate.pass({ limitMs: this.#remainingMs(), signal }, async () => {
+      if (gate.single && this.#obstacle()) return undefined;
+      const began = performance.now();
+      const end = await processSpan(
+        () => queueSubject(record, consumer, [message]),
+        () => this.#attempt(record, message),
+      );
+      return { end, ms: performance.now() - began };
+    });
   }
 
   /** The queue does the retrying here, so most moves come down to leaving the record on it. */

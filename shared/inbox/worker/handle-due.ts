@@ -38,10 +38,11 @@ export async function handleDue<Payload, Tx>(
   const [first] = settings;
   if (first === undefined) throw new RangeError('handleDue needs at least one message type');
   const otherFunctions = new NextTypes(first.telemetry, first.wake);
-  const run = new Run(first.parallelism, first.telemetry, (next) => {
+  const onNextTypes = (next: readonly string[]): void => {
     for (const type of next) lanes.get(type)?.wake();
     otherFunctions.add(next.filter((type) => !lanes.has(type)));
-  });
+  };
+  const run = new Run(first.parallelism, first.telemetry, onNextTypes, first.gate);
   // A random start keeps a type that uses up every invocation from starving the types after it.
   settings.push(...settings.splice(0, randomInt(settings.length)));
   const ask = surveyOf(first, settings);

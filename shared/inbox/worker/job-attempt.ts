@@ -42,12 +42,12 @@ export async function attemptJob<Payload, Tx>(
   });
   const skipped = new SkippedKeys(limits);
   const end = await processSpan(subject, () =>
-    transact<Tx, NextTypes>(limits, async ({ begin, signal, afterCommit }) => {
+    transact<Tx, NextTypes>(limits, async ({ begin, ...tools }) => {
       // Read first, so that an invalid payload costs no transaction.
       const callback = await read(seen, settings);
       const transaction = await begin();
       const logger = withFields(settings.telemetry.logger, aboutAll(seen));
-      await callHandler(commonContext(seen), () => callback({ transaction, signal, logger, afterCommit }));
+      await callHandler(commonContext(seen), () => callback({ ...tools, transaction, logger }));
       skipped.allowIn(transaction);
       return await mark(job, settings, transaction);
     }),

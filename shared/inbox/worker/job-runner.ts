@@ -49,13 +49,12 @@ export class JobRunner<Payload, Tx> {
 
   /** Resolves to true if all of the job has committed. Other outcomes are queued in the settler. */
   async finish(): Promise<boolean> {
-    const { allowance } = this.#lane;
     for (let part = this.#parts.shift(); part; part = this.#parts.shift()) {
-      if (!this.#mayGoOn() || (allowance && !((await allowance.cover(part)) && this.#mayGoOn()))) {
+      const end = await this.#attemptInTurn(part);
+      if (!end) {
         this.#giveBack([part, ...this.#parts].flat());
         return false;
       }
-      const end = await this.#attempt(part);
       if (end.kind !== 'failure') {
         this.#askedToWait = undefined;
         if (end.kind === 'committed') this.#succeed(part, end.value);
@@ -116,6 +115,17 @@ export class JobRunner<Payload, Tx> {
   #giveBack(messages: readonly ClaimedInboxMessage[]): void {
     if (this.#stopped() || this.#unexplained === undefined) this.#lane.settler.release(messages);
     else this.#separate(messages, this.#unexplained);
+  }
+
+  /** Resolves to undefined if the part cannot start. A wait at the gate counts like one for a slot. */
+  #attemptInTurn(part: Job): Promise<AttemptEnd<readonly string[]> | undefined> {
+    const { gate, signal } = this.#settings;
+    const { allowance } = this.#lane;
+    return gate.pass({ limitMs: this.#source.claim.leftMs(), signal }, async () => {
+      if (!this.#mayGoOn()) return undefined;
+      if (allowance && !((await allowance.cover(part)) && this.#mayGoOn())) return undefined;
+      return await this.#attempt(part);
+    });
   }
 
   async #attempt(part: Job): Promise<AttemptEnd<readonly string[]>> {

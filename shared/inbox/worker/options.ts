@@ -7,6 +7,7 @@ import type { OnFailedKey } from '../../outbox/store/store.ts';
 import type { Callback } from '../attempt/call.ts';
 import type { ClassifyOptions } from '../attempt/classify.ts';
 import type { Reading } from '../attempt/read.ts';
+import { type Gate, openGate } from '../attempt/slots.ts';
 import type { FullInboxStore, Rate, TypeSurvey } from '../store/store.ts';
 import type { Remembered } from './durations.ts';
 import type { KeepLeased } from './renewal.ts';
@@ -64,6 +65,7 @@ interface TypeOptions<Payload, Tx> extends Reading<Payload>, HandlingPolicy {
   readonly keepLeased?: KeepLeased;
   /** Pass the same object to each run. */
   readonly remembered?: Remembered | undefined;
+  readonly gate?: Gate;
   /** The end of the invocation. */
   readonly deadline: Deadline;
   /** Time reserved before the deadline and the end of a lease, for writing outcomes. */
@@ -91,6 +93,7 @@ export function withDefaults<Payload, Tx>(options: HandleOptions<Payload, Tx>) {
     drainMs: defaults.drainSeconds * 1000,
     signal: new AbortController().signal as AbortSignal,
     telemetry: silent,
+    gate: openGate,
     ...options,
     batchSize: options.batchSize ?? defaults.batchSize,
     parallelism: options.parallelism ?? defaults.parallelism,

@@ -1,6 +1,6 @@
 import { defaults } from '../../core/defaults.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
-import { fits, isFullTime, Slots } from '../attempt/slots.ts';
+import { fits, type Gate, isFullTime, Slots } from '../attempt/slots.ts';
 import { Seat } from './quiet.ts';
 import { Tally } from './tally.ts';
 
@@ -27,9 +27,9 @@ export class Run {
   #limited = false;
   #onChange: (() => void) | undefined;
 
-  constructor(parallelism: number, telemetry: Telemetry, onNextTypes: Run['onNextTypes']) {
+  constructor(parallelism: number, telemetry: Telemetry, onNextTypes: Run['onNextTypes'], gate?: Gate) {
     this.tally = new Tally(telemetry);
-    this.slots = new Slots(parallelism, telemetry.logger);
+    this.slots = new Slots(parallelism, telemetry.logger, gate);
     this.onNextTypes = onNextTypes;
   }
 

@@ -23,6 +23,7 @@ import {
 } from '../runtime/wake-event.ts';
 import type { Settings } from '../settings/environment.ts';
 import { type BindOptions, boundHandler, type GivenHandler } from '../transaction/bound-handler.ts';
+import { OneAtATime } from '../transaction/join/one-at-a-time.ts';
 import {
   type DefinedType,
   type HandlerDefinition,
@@ -72,6 +73,7 @@ export interface InboxHandler<Tx> {
 interface Started<Tx> {
   readonly engine: InboxConnector<Tx>;
   readonly types: readonly (DefinedType<Tx> & { readonly remembered: Remembered })[];
+  readonly oneAtATime: OneAtATime;
   readonly settings: Settings;
   readonly connections: InboxConnections<Tx>;
   readonly consumer: string;
@@ -92,6 +94,7 @@ export function handlerFunction<Tx>(
   { name, options, types: given }: HandlerDefinition<Tx>,
 ): InboxHandlerFunction {
   const types = given.map((type) => ({ ...type, remembered: {} }));
+  const oneAtATime = new OneAtATime();
   const start = startOnce(engine, options, (settings) => {
     const parallelism = parallelismOf(options, settings);
     const connections = sharedConnections(engine, settings, { max: parallelism + 1 });
@@ -99,7 +102,17 @@ export function handlerFunction<Tx>(
     const check = once(() => connections.check('handler'));
     const names = types.map(({ messageType }) => messageType);
     const checkWakeQueues = once(async () => warnOfOtherTypes(settings, names));
-    return { engine, types, settings, connections, consumer, parallelism, check, checkWakeQueues };
+    return {
+      engine,
+      types,
+      oneAtATime,
+      settings,
+      connections,
+      consumer,
+      parallelism,
+      check,
+      checkWakeQueues,
+    };
   });
 
   return (event, context) =>
@@ -165,13 +178,21 @@ function ownWaker<Tx>({ settings, types }: Started<Tx>, { telemetry }: Invocatio
 }
 
 function bindTypes<Tx>(
-  { engine, types, settings, connections, consumer, parallelism }: Started<Tx>,
+  { engine, types, oneAtATime, settings, connections, consumer, parallelism }: Started<Tx>,
   { deadline, signal, telemetry, onHost, harness }: Invocation,
   callbacks: Pick<HandleOptions<unknown, Tx>, 'wake' | 'onLastSurvey'>,
 ): HandleOptions<unknown, Tx>[] {
   const relay = relayWaker(settings, telemetry.logger);
   const wakers = inboxWakers(settings, telemetry.logger);
-  const binding = { engine, connections, telemetry, wakers, consumer, wake: async () => relay?.wake() };
+  const binding = {
+    engine,
+    connections,
+    oneAtATime,
+    telemetry,
+    wakers,
+    consumer,
+    wake: async () => relay?.wake(),
+  };
   const { minimumSeconds, marginSeconds } = settings.messageLease;
   // On Lambda a lease outlasts the invocation. A host's run can take hours, so it renews a short lease instead.
   const leaseMs = Math.max(minimumSeconds * 1000, deadline.remainingMs() + marginSeconds * 1000);
@@ -180,6 +201,7 @@ function bindTypes<Tx>(
     store: connections.inbox,
     consumer,
     parallelism,
+    gate: oneAtATime,
     leaseMs,
     deadline,
     signal,

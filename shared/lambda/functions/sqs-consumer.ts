@@ -16,6 +16,7 @@ import { inboxWakers, relayWaker } from '../runtime/wake.ts';
 import type { Settings } from '../settings/environment.ts';
 import { checkOptions, common, payloadRules } from '../settings/options.ts';
 import { boundHandler, type GivenHandler, type HandlerOf } from '../transaction/bound-handler.ts';
+import { OneAtATime } from '../transaction/join/one-at-a-time.ts';
 import { outageAtStart, readOptions, readRules } from './receiving.ts';
 import { delayRecords } from './visibility.ts';
 
@@ -78,6 +79,7 @@ export function sqsConsumerFor<Tx>(
   return (options, handler) => {
     checkOptions('sqsConsumer', options, { ...rules, ...payloadRules(options?.messages) });
     checkOptions('sqsConsumer', { handler }, { handler: callable }, ['handler']);
+    const oneAtATime = new OneAtATime();
     const start = startOnce(engine, options, (settings) => {
       const parallelism = parallelismOf(options, settings);
       const connections = sharedConnections(engine, settings, { max: parallelism + 1 });
@@ -106,6 +108,7 @@ export function sqsConsumerFor<Tx>(
             connections,
             settings,
             harness,
+            oneAtATime,
             telemetry,
             wake,
             wakers: inboxWakers(settings, telemetry.logger),
@@ -129,6 +132,7 @@ export function sqsConsumerFor<Tx>(
               logger: telemetry.logger,
             }),
           parallelism,
+          gate: oneAtATime,
           deadline,
           signal,
           telemetry,

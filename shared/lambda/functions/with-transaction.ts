@@ -1,16 +1,17 @@
 import * as v from 'valibot';
+import { TransactionError } from '../../core/errors.ts';
 import { callable, oneOf } from '../../core/input.ts';
 import { warnOnce } from '../../core/warn.ts';
 import type { Catalogue } from '../../message/catalogue.ts';
 import type { Engine } from '../runtime/engine.ts';
 import type { InvocationContext } from '../runtime/invocation.ts';
 import { checkOptions } from '../settings/options.ts';
+import { join } from '../transaction/join.ts';
 import {
   type ManagedOptions,
   type ManagedTransaction,
   ManagedTransactions,
   managedRules,
-  type Resolved,
   type TransactionTools,
 } from '../transaction/managed.ts';
 import { inside, sameDatabase, surrounding } from '../transaction/surrounding.ts';
@@ -21,8 +22,9 @@ export interface WithTransactionOptions<Messages extends Catalogue = Catalogue>
   /** Lambda's context. The transaction is rolled back when the invocation ends. @default a limit of 15 minutes */
   readonly context?: InvocationContext | undefined;
   /**
-   * What the call does inside a handler or another `withTransaction` on the same database. `join` makes it part of that
-   * transaction, and `separate` gives it its own. `transactional()` cannot be joined.
+   * What the call does inside a handler or another `withTransaction` on the same database. `separate` gives it a
+   * transaction of its own. `join` is deprecated, because it can find the wrong transaction behind a limiter. Let shared
+   * code take `{ tx, outbox }` as an argument instead.
    * @default `separate`, with one warning if the call is nested
    */
   readonly nested?: 'join' | 'separate' | undefined;
@@ -41,9 +43,7 @@ const rules = {
 };
 
 const NESTED =
-  "withTransaction was called inside a handler or another withTransaction, and has a transaction of its own. It commits even if the outer one rolls back, so a retry repeats its writes. Pass nested: 'join' to make it part of the outer transaction, or nested: 'separate' to keep it apart.";
-const TOO_LATE =
-  "withTransaction was called with nested: 'join' after the handler or the withTransaction around it had thrown an error. It commits on its own, so a retry repeats its writes. Wait for all parallel work before you throw, for example with Promise.allSettled.";
+  "withTransaction was called inside a handler or another withTransaction, and has a transaction of its own. It commits even if the outer one rolls back, so a retry repeats its writes. Pass the outer transaction's tools ({ tx, outbox }) to that code as an argument, or set nested: 'separate' to keep it apart.";
 
 type Work<Tx> = (tools: TransactionTools<Tx>) => unknown;
 
@@ -51,21 +51,19 @@ type Work<Tx> = (tools: TransactionTools<Tx>) => unknown;
 export function withTransactionFor<Tx>(engine: Engine<Tx>): WithTransaction<Tx> {
   const managed = new ManagedTransactions(engine);
 
-  const around = ({ settings }: Resolved, state: 'running' | 'threw') =>
-    surrounding<Tx>(engine.name, state).find(({ origin }) =>
-      sameDatabase(origin.settings.database, settings.database),
-    );
-
   function start(work: Work<Tx>, options: WithTransactionOptions = {}): Promise<unknown> {
     checkOptions('withTransaction', { work }, { work: callable }, ['work']);
     checkOptions('withTransaction', options, rules);
     const { nested } = options;
     const call = managed.resolve(options, options.context);
-    const outer = around(call, 'running');
-    if (outer && nested === 'join')
-      return outer.scope.join(() => inside(outer, () => work(managed.join(outer, call))));
-    if (outer && nested === undefined) warnOnce(NESTED);
-    if (nested === 'join' && around(call, 'threw')) warnOnce(TOO_LATE);
+    const around = surrounding<Tx>(engine.name).filter(({ transaction }) =>
+      sameDatabase(transaction.origin.settings.database, call.settings.database),
+    );
+    if (nested === 'join') {
+      const joined = join(around, (outer) => work(managed.join(outer, call)));
+      if (joined) return joined;
+    }
+    if (nested === undefined && around.some(({ state }) => state === 'running')) warnOnce(NESTED);
     return runAlone(managed.open(call), work);
   }
 
@@ -74,7 +72,10 @@ export function withTransactionFor<Tx>(engine: Engine<Tx>): WithTransaction<Tx> 
     try {
       return start(work, options);
     } catch (error) {
-      return Promise.reject(error);
+      const refused = Promise.reject(error);
+      // The transaction around a refused join has failed already. If the join is not awaited, the process must go on.
+      if (error instanceof TransactionError) refused.catch(() => undefined);
+      return refused;
     }
   }
   return run as WithTransaction<Tx>;
@@ -83,6 +84,7 @@ export function withTransactionFor<Tx>(engine: Engine<Tx>): WithTransaction<Tx> 
 async function runAlone<Tx>(transaction: ManagedTransaction<Tx>, work: Work<Tx>): Promise<unknown> {
   try {
     const result = await inside(transaction.joinable, () => work(transaction.tools));
+    await transaction.joinable.joined?.catchUp();
     await transaction.commit();
     return result;
   } catch (error) {

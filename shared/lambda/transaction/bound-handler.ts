@@ -8,6 +8,7 @@ import { TransactionScope } from '../../transaction/scope.ts';
 import type { EngineConnections, InboxConnections, InboxConnector } from '../runtime/engine.ts';
 import { type BoundInbox, bindInbox, type InboxBinding } from './bound-boxes.ts';
 import type { BoundOutbox, FullBoundOutbox } from './bound-outbox.ts';
+import type { OneAtATime } from './join/one-at-a-time.ts';
 import { Joinable, type Origin } from './joinable.ts';
 import { inside } from './surrounding.ts';
 
@@ -56,7 +57,9 @@ export type GivenHandler<
 ) => Returned) &
   ThrowsFailures<Returned>;
 
-export interface BindOptions<Input, Tx> extends InboxBinding, Omit<Origin, 'engine'> {
+export interface BindOptions<Input, Tx> extends InboxBinding, Omit<Origin, 'engine' | 'timeLimit'> {
+  /** The same one for all of a function's handlers and invocations. */
+  readonly oneAtATime: OneAtATime;
   readonly engine: InboxConnector<Tx>;
   readonly connections: EngineConnections<Tx> | InboxConnections<Tx>;
   /** Whether its messages take a lock per partition key. */
@@ -77,7 +80,7 @@ const noOutbox = (): FullBoundOutbox => ({ add: refuse, cancel: refuse });
 
 /** The handler as the inbox calls it: with the driver's transaction guarded, and both boxes bound to it. */
 export function boundHandler<Input, Tx>(options: BindOptions<Input, Tx>): Callback<Input, Tx> {
-  const { engine, connections, handler, settings, harness, ...producing } = options;
+  const { engine, connections, handler, settings, harness, oneAtATime, ...producing } = options;
   const { lazy } = engine;
   // Your own store hands over its `tx` as it is, and has no outbox that Relaybox could write to.
   if (!lazy || !('producer' in connections)) {
@@ -90,14 +93,20 @@ export function boundHandler<Input, Tx>(options: BindOptions<Input, Tx>): Callba
       return handler(input, { tx: transaction.tx, outbox: noOutbox(), signal, logger, inbox });
     };
   }
-  const origin = { ...producing, engine: engine.name, settings, harness };
-  return async (input, { transaction, signal, logger, afterCommit }) => {
+  const origin = { ...producing, engine: engine.name, settings, harness, oneAtATime };
+  return async (input, { transaction, signal, interrupt, logger, afterCommit }) => {
     const scope = new TransactionScope(() => transaction);
-    const joinable = new Joinable(lazy, scope, origin);
+    const joinable = new Joinable(lazy, scope, { ...origin, timeLimit: signal });
     const tools = joinable.tools(connections, producing);
     afterCommit(() => joinable.committed());
     try {
-      const returned = await inside(joinable, () => handler(input, { ...tools, signal, logger }));
+      const returned = await inside(joinable, () =>
+        oneAtATime.call(scope, interrupt, async () => {
+          const result = await handler(input, { ...tools, signal, logger });
+          await joinable.joined?.catchUp();
+          return result;
+        }),
+      );
       const incomplete = await scope.finish();
       if (incomplete) throw incomplete;
       return returned;

@@ -1,3 +1,4 @@
+import type { Deadline } from '../../core/deadline.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
 import type { Nesting } from '../../transaction/nesting.ts';
 import type { TransactionScope } from '../../transaction/scope.ts';
@@ -5,6 +6,8 @@ import type { Engine } from '../runtime/engine.ts';
 import type { Harness } from '../runtime/harness.ts';
 import type { Settings } from '../settings/environment.ts';
 import { type BoundBoxes, bindBoxes } from './bound-boxes.ts';
+import type { JoinedCalls } from './join/joined-calls.ts';
+import type { OneAtATime } from './join/one-at-a-time.ts';
 
 /** Where a transaction comes from. A call that joins it inherits these. */
 export interface Origin {
@@ -15,6 +18,10 @@ export interface Origin {
   readonly telemetry: Telemetry;
   /** Wakes the relay. */
   readonly wake: () => Promise<void>;
+  /** A handler's signal, or a producer's deadline. */
+  readonly timeLimit: AbortSignal | Deadline;
+  /** Set if the transaction is a handler's. */
+  readonly oneAtATime?: OneAtATime;
 }
 
 type Binding<Tx> = Parameters<typeof bindBoxes<Tx>>;
@@ -23,6 +30,8 @@ type Binding<Tx> = Parameters<typeof bindBoxes<Tx>>;
 export class Joinable<Tx> {
   readonly scope: TransactionScope<Tx>;
   readonly origin: Origin;
+  /** Set by the first call that joins. */
+  joined: JoinedCalls | undefined;
   readonly #tx: Tx;
   readonly #nesting: Nesting;
   readonly #afterCommit: (() => Promise<void>)[] = [];

@@ -76,8 +76,9 @@ export class ManagedTransactions<Tx> {
 
   /** A test's harness replaces the environment for nested calls too, although they have no context. */
   resolve(options: ManagedOptions, context: InvocationContext | undefined): Resolved {
-    const around = options.settings ? undefined : surrounding(this.#engine.name)[0];
-    const harness = harnessOf(context) ?? around?.origin.harness;
+    const calls = options.settings ? [] : surrounding(this.#engine.name);
+    const around = calls.find(({ state }) => state !== 'returned');
+    const harness = harnessOf(context) ?? around?.transaction.origin.harness;
     const settings = harness?.settings ?? options.settings ?? this.#fromEnvironment();
     return { ...options, context, harness, settings };
   }
@@ -91,7 +92,7 @@ export class ManagedTransactions<Tx> {
     const unit = new UnitOfWork(deadline, (limits) => connections.begin(limits));
     const telemetry = lambdaTelemetry(harness ? ({ [HARNESS]: harness } as object) : context);
     const wake = call.wake ?? wakeOf(settings, telemetry.logger);
-    const origin = { engine: this.#engine.name, settings, harness, telemetry, wake };
+    const origin = { engine: this.#engine.name, settings, harness, telemetry, wake, timeLimit: deadline };
     const joinable = new Joinable(this.#engine.lazy, unit.scope, origin);
     open.add(unit);
     return {

@@ -4,8 +4,8 @@ import type { DatabaseSettings } from '../settings/database.ts';
 import type { Joinable } from './joinable.ts';
 
 /** One call of the application's code. */
-interface Call {
-  readonly transaction: Joinable<unknown>;
+export interface Call<Tx = unknown> {
+  readonly transaction: Joinable<Tx>;
   state: 'running' | 'returned' | 'threw';
 }
 
@@ -33,13 +33,11 @@ export async function inside<Result>(
   }
 }
 
-/** The transactions on this engine whose code has led here and is in this state, innermost first. */
-export function surrounding<Tx>(engine: string, state: Call['state'] = 'running'): Joinable<Tx>[] {
-  const found = (calls.getStore() ?? []).filter(
-    (call) => call.state === state && call.transaction.origin.engine === engine,
-  );
+/** The calls on this engine that have led here, innermost first. Behind a limiter, they may be another caller's. */
+export function surrounding<Tx>(engine: string): Call<Tx>[] {
+  const found = (calls.getStore() ?? []).filter(({ transaction }) => transaction.origin.engine === engine);
   // The engine determines the type.
-  return found.map(({ transaction }) => transaction as Joinable<Tx>);
+  return found as Call<Tx>[];
 }
 
 /** Ignores the login and the other parameters. Two names of one remote host look like two databases. */

@@ -1,4 +1,5 @@
 import { afterAll, beforeEach, expect, inject, it } from 'vitest';
+import { TransactionError } from '../../../shared/index.ts';
 import { inboxHandler, sqsConsumer, withTransaction } from '../../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../../shared/testing/index.ts';
 import { watchWarnings } from '../../support/warnings.ts';
@@ -43,6 +44,18 @@ it('runs a separate call on the test database too, and warns once', async () => 
   const warnings = watchWarnings();
   expect(await creditsAfterRetry(inboxHandler({ messageType: 'refund' }, failsOnce()))).toEqual([2, 2]);
   expect(warnings()).toEqual([expect.stringContaining('withTransaction')]);
+});
+
+it('refuses a join after the handler has thrown', async () => {
+  const gate = Promise.withResolvers<void>();
+  let late: Promise<unknown> | undefined;
+  const handler = inboxHandler({ messageType: 'refund' }, () => {
+    late = gate.promise.then(() => credit('join'));
+    throw new Error('no');
+  });
+  await box.deliver(handler, 'refund', {});
+  gate.resolve();
+  await expect(late).rejects.toThrow(TransactionError);
 });
 
 it("lets shared code join a call that has the box's context", async () => {

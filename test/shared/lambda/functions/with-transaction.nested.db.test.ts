@@ -20,7 +20,8 @@ import { inboxRow } from '../../../support/inbox-rows.ts';
 
 // The real one speaks once per process, which would hide a wrong warning from every later test.
 vi.mock('../../../../shared/core/warn.ts');
-const warnings = () => vi.mocked(warnOnce).mock.calls.flat();
+const said = () => vi.mocked(warnOnce).mock.calls.flat();
+const warnings = () => said().filter((text) => !text.includes('is deprecated'));
 
 Object.assign(process.env, { POWERTOOLS_LOG_LEVEL: 'SILENT', POWERTOOLS_METRICS_DISABLED: 'true' });
 const db = await engine.createDatabase();
@@ -105,9 +106,24 @@ describe.each(Object.entries(surroundings))('inside %s', (_, run) => {
     expect(await db.effects.all()).toEqual([]);
   });
 
+  it('a join that starts after the code has thrown is refused', async () => {
+    const gate = Promise.withResolvers<void>();
+    let late: Promise<unknown> | undefined;
+    await run(async () => {
+      late ??= gate.promise.then(() => write('a'));
+      throw failure;
+    });
+    gate.resolve();
+    await expect(late).rejects.toThrow(TransactionError);
+    expect(await db.effects.all()).toEqual([]);
+  });
+
   it.each([
     ['separate', []],
-    [undefined, [expect.stringMatching(/^withTransaction .* nested: 'join' .* nested: 'separate'/)]],
+    [
+      undefined,
+      [expect.stringMatching(/^withTransaction .* tools .* as an argument, .* nested: 'separate'/)],
+    ],
   ] as const)('a call with nested: %s commits alone', async (nested, expected) => {
     let first: Promise<unknown> | undefined;
     await run(thenFail(() => (first ??= write('a', { settings, nested }))));
@@ -231,7 +247,7 @@ it('refuses to join, and commits nothing, in work that its time limit has cut of
   expect(await db.effects.all()).toEqual(['warm']);
 }, 30_000);
 
-it('warns if a parallel branch asks to join after another branch has failed the transaction', async () => {
+it('refuses a parallel branch that asks to join after another branch has failed the transaction', async () => {
   const gate = Promise.withResolvers<void>();
   let late: Promise<unknown> | undefined;
   const done = outer(() => {
@@ -240,8 +256,17 @@ it('warns if a parallel branch asks to join after another branch has failed the 
   });
   await expect(done).rejects.toBe(failure);
   gate.resolve();
-  await late;
-  expect([await db.effects.all(), warnings()]).toEqual([['a'], [expect.stringMatching(/allSettled/)]]);
+  await expect(late).rejects.toThrow(TransactionError);
+  expect(await db.effects.all()).toEqual([]);
+});
+
+it("warns that 'join' is deprecated, and names what stays unsafe", async () => {
+  await write('a');
+  expect(said()).toEqual([
+    expect.stringMatching(
+      /deprecated.*as an argument.*loses the async context.*several handlers.*concurrent/,
+    ),
+  ]);
 });
 
 it('is not nested behind transactional()', async () => {
