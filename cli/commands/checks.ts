@@ -27,10 +27,10 @@ async function doctor(target: Target, options: TargetOptions & { verbose?: boole
   const answer = await target.ask({ command: 'doctor' });
   const wrong = answer.worst === 'problem' || answer.worst === 'warning';
   const lines = merged(answer.findings)
-    .filter(({ severity }) => options.verbose || severity !== 'ok')
+    .filter(({ severity, todo }) => options.verbose || severity !== 'ok' || todo !== '')
     .map(
       ({ checks, severity, what, todo }) =>
-        `${severity.toUpperCase().padEnd(8)} ${checks.join(', ')}: ${oneLine(what)}${todo && `\n${indent(todo, 9)}`}`,
+        `${(severity === 'ok' && todo ? 'NOTE' : severity.toUpperCase()).padEnd(8)} ${checks.join(', ')}: ${oneLine(what)}${todo && `\n${indent(todo, 9)}`}`,
     );
   const passed = answer.findings.filter(({ severity }) => severity === 'ok').length;
   const verdict = answer.worst === 'ok' ? 'No problems found in the database.' : 'Some checks could not run.';

@@ -37,6 +37,11 @@ export function configure(fn: lambda.Function, variables: Variables): void {
   }
 }
 
+/** A function with a service name of the application's own still belongs to the construct's deployment. */
+export function keepDeploymentName(fn: lambda.Function, { POWERTOOLS_SERVICE_NAME: name }: Variables): void {
+  if (variablesOf(fn)['POWERTOOLS_SERVICE_NAME'] !== name) configure(fn, { RELAYBOX_SERVICE_NAME: name });
+}
+
 export function warnOfOtherMetricNames(fn: lambda.Function, expected: Variables): void {
   const own = variablesOf(fn);
   const differences = POWERTOOLS.filter((name) => own[name] !== expected[name]).map(

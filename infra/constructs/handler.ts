@@ -61,17 +61,19 @@ export class Handler extends HandlerMembers {
     this.timeout = timeout;
     this.connections = parallelism + 1;
 
+    const interval = props.sweepInterval ?? common.sleep ?? Duration.minutes(1);
     const queueName = wakes.add(this, { ...props, consumer, messageTypes });
     this.wakeQueue = new WakeQueue(this, 'Wake', { ...props, functionTimeout: timeout, queueName });
     this.function = worker({ ...props, common, role: 'handler' }, () => this.createFunction(props), {
       RELAYBOX_CONSUMER: props.consumer,
       RELAYBOX_HANDLER_PARALLELISM: parallelism,
       RELAYBOX_MESSAGE_LEASE_SECONDS: timeout.toSeconds() + defaults.leaseMarginSeconds,
+      // Lambda limits the size of a function's variables, so the usual interval is left out.
+      RELAYBOX_SWEEP_SECONDS: interval.toSeconds() > 60 ? interval.toSeconds() : undefined,
     });
     this.wakeQueue.wakes(this.function);
     // The next message of a key may belong to another handler.
     wakes.grantWake(this.function, consumer);
-    const interval = props.sweepInterval ?? common.sleep ?? Duration.minutes(1);
     this.sweep = new Sweep(this, 'Sweep', {
       function: this.function,
       interval,

@@ -194,6 +194,7 @@ export class Relaybox extends Construct {
 
   #createCommon(props: RelayboxProps): Common {
     const { database, source, logRetention, logEncryptionKey, tracing = true } = props;
+    const sharesTables = props.acceptedFindings?.some(({ check }) => check === 'shared-tables');
     if (logEncryptionKey) allowLogs(logEncryptionKey, Stack.of(this));
     return {
       database,
@@ -204,6 +205,7 @@ export class Relaybox extends Construct {
       environment: {
         ...this.#baseVariables(),
         RELAYBOX_SOURCE: source,
+        RELAYBOX_SHARED_TABLES: sharesTables ? 'accepted' : undefined,
         POWERTOOLS_METRICS_NAMESPACE: NAMESPACE,
       },
       logs: defined({ retention: logRetention ?? RetentionDays.ONE_MONTH, encryptionKey: logEncryptionKey }),

@@ -5,7 +5,13 @@ import type { Construct } from 'constructs';
 import { defined } from '../../shared/core/input.ts';
 import type { Role } from '../checks/facts.ts';
 import type { Database } from './database.ts';
-import { configure, type Variables, variablesOf, warnOfOtherMetricNames } from './environment.ts';
+import {
+  configure,
+  keepDeploymentName,
+  type Variables,
+  variablesOf,
+  warnOfOtherMetricNames,
+} from './environment.ts';
 import { ExecutionRole } from './execution-role.ts';
 import { type HandlerBundling, handlerCode } from './handler-code.ts';
 import type { Logins } from './logins.ts';
@@ -82,6 +88,7 @@ export function worker(
     ...common.environment,
     ...(RUNS_OUR_CODE.includes(role) && variablesOf(fn)),
   });
+  keepDeploymentName(fn, common.environment);
   warnOfOtherMetricNames(fn, common.environment);
   common.logins.grant(fn, role);
   // Lambda would cut a chain of wakes after sixteen hops. Relaybox has hop limits of its own.

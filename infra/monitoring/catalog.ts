@@ -55,6 +55,10 @@ export const catalog = {
     what: "Relaybox's tables have reached their size threshold.",
     todo: 'Look for a backlog or for message types without a handler. If you find neither, shorten the retention period or raise maxTableSize.',
   },
+  SharedTables: {
+    what: "Two deployments have served the same destination or message type in the same tables for 15 minutes. Each takes the other's messages.",
+    todo: 'Run "relaybox doctor" to see their names. Give each service and stage a schema or a database of its own.',
+  },
 
   RelayNotRunning: {
     what: 'The relay is failing or not running. Nothing is being published.',

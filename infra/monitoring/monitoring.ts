@@ -121,6 +121,7 @@ export class Monitoring extends MonitoringMembers {
     );
     const threshold = maxTableSize?.toBytes() ?? ((database.storageGib ?? 100) / 2) * 2 ** 30;
     alarms.add('Storage', metrics.ofService('TableBytes', 'Maximum', period), { threshold });
+    alarms.add('SharedTables', metrics.ofService('SharedTables', 'Maximum', period));
   }
 
   #addFull(period: Duration): void {

@@ -38,6 +38,7 @@ export type MetricName =
   | 'UnavailableLanes'
   | 'UnhandledTypes'
   | 'UnknownDestinations'
+  | 'SharedTables'
   | 'HandlerMs'
   | 'Removed';
 
@@ -69,4 +70,5 @@ export const essentialMetrics: ReadonlySet<MetricName> = new Set<MetricName>([
   'OldestTransactionAgeSeconds',
   'DeadRows',
   'TableBytes',
+  'SharedTables',
 ]);

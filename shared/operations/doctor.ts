@@ -14,6 +14,7 @@ import type {
   LaneStatus,
   StatusResponse,
 } from './responses.ts';
+import { ofSharedTables } from './sharing/sharing.ts';
 import { status } from './status.ts';
 
 const worstFirst = ['problem', 'warning', 'unknown', 'ok'];
@@ -29,6 +30,7 @@ export async function doctor(store: Operations, deployment: Deployment = {}): Pr
     ...store.checks,
     { check: 'lane', look: async () => ofLanes(await lanes()) },
     { check: 'alike-failures', look: async () => ofAlikeFailures(store, await lanes()) },
+    { check: 'shared-tables', look: async () => ofSharedTables(await lanes()) },
     { check: 'worker', look: () => ofRelays(store) },
   ];
   const findings: Finding[] = [];

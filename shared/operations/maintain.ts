@@ -47,7 +47,9 @@ export async function maintain(store: MaintenanceStore, options: MaintainOptions
     });
   };
   await part('figures', 1, async () => {
-    report((await status(store.operations, options)).lanes, telemetry);
+    const { lanes } = await status(store.operations, options);
+    report(lanes, telemetry);
+    telemetry.count('SharedTables', lanes.filter(({ sharing }) => sharing?.overlap).length);
   });
   await part('vitals', 1, async () => {
     for (const row of await store.operations.vitals()) reportVitals(row, telemetry);

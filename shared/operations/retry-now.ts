@@ -4,6 +4,7 @@ import type { Deployment, Operations } from './port.ts';
 import { demand, type RequestOf } from './requests.ts';
 import type { Box, DecisionResponse } from './responses.ts';
 import type { Row } from './rows.ts';
+import { statusOf } from './status.ts';
 import { obstaclesIn } from './trace/obstacles.ts';
 import { cause } from './trace/wording.ts';
 
@@ -52,11 +53,12 @@ function refusal(box: Box, row: Row): string | undefined {
 
 /** What holds messages up besides a wait of their own, by id. */
 async function holdUps(store: Operations, ids: readonly string[], deployment: Deployment) {
-  const obstacleOf = obstaclesIn(store, deployment);
   const causes = new Map<string, string>();
   for (const box of ids.length > 0 ? (['outbox', 'inbox'] as const) : []) {
-    for (const row of await store.listed(box, ids)) {
-      const message = listed(box, row);
+    const messages = (await store.listed(box, ids)).map((row) => listed(box, row));
+    const lanes = messages.map(({ lane }) => lane);
+    const obstacleOf = obstaclesIn(store, await statusOf(store, lanes, deployment));
+    for (const message of messages) {
       const obstacle = await obstacleOf(message);
       if (obstacle && obstacle.kind !== 'retrying') causes.set(message.id, cause({ ...message, obstacle }));
     }

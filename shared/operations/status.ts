@@ -14,6 +14,7 @@ import {
   type StatusResponse,
 } from './responses.ts';
 import type { Row } from './rows.ts';
+import { sharingOf } from './sharing/sharing.ts';
 
 /** Lanes of one box that get figures. */
 const MAX_LANES = 500;
@@ -27,16 +28,33 @@ export const refundedSearch = 1000;
 export const retiredDays = 7;
 
 /** The figures of every lane. */
-export async function status(store: Operations, { isConfigured }: Deployment = {}): Promise<StatusResponse> {
+export async function status(store: Operations, deployment: Deployment = {}): Promise<StatusResponse> {
   const lanes: LaneStatus[] = [];
   let more = false;
   for (const box of ['outbox', 'inbox'] as const) {
-    const found = byImportance(box, await store.lanes(box), isConfigured);
+    const found = byImportance(box, await store.lanes(box), deployment.isConfigured);
     more ||= found.length > MAX_LANES;
-    const rows = found.length > 0 ? await store.figures(box, found.slice(0, MAX_LANES)) : [];
-    lanes.push(...rows.map((row) => laneStatus(box, row, isConfigured)).sort(forDisplay));
+    lanes.push(...(await statusOf(store, found.slice(0, MAX_LANES), deployment)).sort(forDisplay));
   }
   return { lanes, more };
+}
+
+/** The figures of these lanes, with one statement for each box. */
+export async function statusOf(
+  store: Operations,
+  lanes: readonly LaneName[],
+  { isConfigured }: Deployment,
+): Promise<LaneStatus[]> {
+  const statuses: LaneStatus[] = [];
+  for (const [box, ofBox] of Map.groupBy(distinct(lanes), ({ box }) => box)) {
+    const rows = await store.figures(box, ofBox);
+    statuses.push(...rows.map((row) => laneStatus(box, row, isConfigured)));
+  }
+  return statuses;
+}
+
+function distinct(lanes: readonly LaneName[]): LaneName[] {
+  return [...new Map(lanes.map((lane) => [JSON.stringify(lane), lane])).values()];
 }
 
 /** A sender chooses the names of types, so names must not decide which lanes are cut off. */
@@ -50,7 +68,7 @@ function byImportance(box: Box, rows: readonly Row[], isConfigured: Deployment['
     };
   });
   ranked.sort((a, b) => b.known - a.known || b.age - a.age);
-  return [...new Map(ranked.map(({ lane }) => [JSON.stringify(lane), lane])).values()];
+  return distinct(ranked.map(({ lane }) => lane));
 }
 
 function forDisplay(a: LaneStatus, b: LaneStatus): number {
@@ -69,6 +87,7 @@ const busy = ['ready_busy', 'come_busy', 'keys_busy', 'keys_come_busy', 'keys_wa
 export function laneStatus(box: Box, row: Row, isConfigured?: Deployment['isConfigured']): LaneStatus {
   const [lane, pause, breaker] = [laneOf(box, row), pauseOf(row), breakerOf(row)];
   const limits = limitsOf(row);
+  const sharing = sharingOf(row);
   const deployed = box === 'inbox' && !isUnreadable(lane) ? isConfigured?.(lane) : undefined;
   const lastClaimSeconds = row.numberOrNull('last_claim_seconds');
   const sum = (columns: readonly string[]) =>
@@ -103,6 +122,7 @@ export function laneStatus(box: Box, row: Row, isConfigured?: Deployment['isConf
     lastClaimSeconds,
     ...(deployed !== undefined && { deployed }),
     ...(box === 'outbox' && { served: row.flag('served') }),
+    ...(sharing && { sharing }),
   };
 }
 

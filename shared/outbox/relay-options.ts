@@ -1,6 +1,7 @@
 import { type Backoff, breakerBackoff, retryBackoff } from '../core/backoff.ts';
 import type { Deadline } from '../core/deadline.ts';
 import { defaults } from '../core/defaults.ts';
+import type { Owner } from '../core/owners.ts';
 import type { Telemetry } from '../core/telemetry.ts';
 import type { Destinations } from '../publish/publisher.ts';
 import type { AfterSuccess, FullOutboxStore, OnFailedKey } from './store/store.ts';
@@ -69,4 +70,6 @@ export interface RelayContext {
   readonly woken?: boolean;
   /** The time between scheduled runs. The destinations count as served for two of them, and for at least 2 minutes. */
   readonly sweepSeconds?: number | undefined;
+  /** The deployment to record on the destinations. */
+  readonly owner?: Owner | undefined;
 }

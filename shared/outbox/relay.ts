@@ -180,10 +180,11 @@ class Relay {
   }
 
   #recordCycle(): Promise<void> {
-    const { store, destinations, sweepSeconds = 0 } = this.#context;
+    const { store, destinations, sweepSeconds = 0, owner } = this.#context;
     return store.recordCycle(
       [...destinations.keys()],
       Math.max(defaults.healthStaleSeconds, 2 * sweepSeconds),
+      owner,
     );
   }
 }

@@ -152,8 +152,8 @@ test('the tables in docs/cost.md are those of the estimate', async () => {
   });
 });
 
-test('the small system has at most ten alarms, and a further handler costs at most $1.50', () => {
-  expect(alarmsIn(small)).toBeLessThanOrEqual(10);
+test('the small system has at most eleven alarms, and a further handler costs at most $1.50', () => {
+  expect(alarmsIn(small)).toBeLessThanOrEqual(11);
   expect(furtherHandler).toBeLessThanOrEqual(1.5);
 });
 

@@ -51,6 +51,7 @@ const everything: Record<string, unknown> = {
   wrong: true,
   missing: true,
   changed: 0,
+  recent: 1,
   removed: 0,
   busy: false,
   count: 0,

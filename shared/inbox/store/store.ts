@@ -1,3 +1,4 @@
+import type { Owner } from '../../core/owners.ts';
 import type { Headers } from '../../message/message.ts';
 import type { OnFailedKey } from '../../outbox/store/store.ts';
 import type { Transaction, TransactionLimits } from '../../transaction/transaction.ts';
@@ -89,6 +90,8 @@ export interface ClaimRequest extends InboxLane, FailurePolicy {
   readonly maxRetries?: number | undefined;
   /** The handler's rate, which `limit` already obeys. Without one, the store may drop the type's start log. */
   readonly rate?: Rate | undefined;
+  /** @internal The deployment to record on the lane. */
+  readonly owner?: Owner | undefined;
 }
 
 /** What a claim took. */
@@ -111,7 +114,10 @@ export interface ClaimResult {
 }
 
 /** A type as its handler would claim it. */
-export type SurveyedType = Pick<ClaimRequest, 'messageType' | 'onFailedKey' | 'rate'>;
+export interface SurveyedType extends Pick<ClaimRequest, 'messageType' | 'onFailedKey' | 'rate'> {
+  /** @internal The same for all types of a survey. */
+  readonly owner?: Owner | undefined;
+}
 
 /** What a survey found of one type. */
 export interface TypeSurvey {

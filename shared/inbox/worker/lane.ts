@@ -135,14 +135,14 @@ export class LaneRunner<Payload, Tx> {
   /** Undefined if the rate had no start free. */
   async #take(lease: Deadline): Promise<ClaimResult | undefined> {
     const { store, consumer, messageType, maxBytes, leaseMs, batched, batchSize } = this.#settings;
-    const { onFailedKey, hasOnFailed, maxRetries, rate } = this.#settings;
+    const { onFailedKey, hasOnFailed, maxRetries, rate, owner } = this.#settings;
     const { tally } = this.#run;
     const { supply, allowance, watch } = this.#state;
     const policy = { onFailedKey, hasOnFailed, maxRetries };
     const limit = claimSize(this.#settings, this.#capacity(lease), this.#singly);
     const size = { limit, maxBytes, ...(batched && { perKey: batchSize }) };
     const waitMs = Math.min(KEY_WAIT_MS, this.#leftMs(lease) / 10);
-    const request = { consumer, messageType, leaseMs, waitMs, rate, ...size, ...policy };
+    const request = { consumer, messageType, leaseMs, waitMs, rate, owner, ...size, ...policy };
     supply.claimBegins();
     const claim = await (allowance ? allowance.claim(request) : store.claim(request));
     this.#run.noteTimeLeft(this.#leftMs(lease));

@@ -1,6 +1,7 @@
 import { type Backoff, completeBackoff, retryBackoff } from '../../core/backoff.ts';
 import type { Deadline } from '../../core/deadline.ts';
 import { defaults } from '../../core/defaults.ts';
+import type { Owner } from '../../core/owners.ts';
 import { silent, type Telemetry } from '../../core/telemetry.ts';
 import type { Message } from '../../message/message.ts';
 import type { OnFailedKey } from '../../outbox/store/store.ts';
@@ -56,6 +57,8 @@ interface TypeOptions<Payload, Tx> extends Reading<Payload>, HandlingPolicy {
   readonly store: FullInboxStore<Tx>;
   readonly messageType: string;
   readonly consumer?: string;
+  /** The deployment to record on the lane. */
+  readonly owner?: Owner | undefined;
   /** Makes the callback that runs in the transaction that marks a message Failed. */
   readonly onFailed?: ((ending: Ending) => Callback<Message, Tx>) | undefined;
   /** The most payload bytes in one claim. */

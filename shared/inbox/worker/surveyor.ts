@@ -1,8 +1,9 @@
 import { Deadline } from '../../core/deadline.ts';
 import { errorText } from '../../core/error-text.ts';
 import { DatabaseUnavailable } from '../../core/errors.ts';
+import type { Owner } from '../../core/owners.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
-import type { InboxStore, SurveyedType, TypeSurvey } from '../store/store.ts';
+import type { InboxStore, TypeSurvey } from '../store/store.ts';
 import type { Turn, TurnTaker } from './lane.ts';
 import type { HandleOptions } from './options.ts';
 import type { Run } from './run.ts';
@@ -14,16 +15,23 @@ interface Lane {
   wake(): void;
 }
 
+interface Asker {
+  readonly store: Pick<InboxStore, 'surveyTypes'>;
+  readonly consumer: string;
+  readonly owner?: Owner | undefined;
+}
+
 /** The question about these types, if the store can answer it. For one type, the claim itself is the cheapest question. */
 export function surveyOf(
-  { store, consumer }: { readonly store: Pick<InboxStore, 'surveyTypes'>; readonly consumer: string },
-  types: readonly Pick<HandleOptions<unknown, unknown>, keyof SurveyedType>[],
+  { store, consumer, owner }: Asker,
+  types: readonly Pick<HandleOptions<unknown, unknown>, 'messageType' | 'onFailedKey' | 'rate'>[],
 ): (() => Promise<readonly TypeSurvey[]>) | undefined {
   if (types.length < 2) return undefined;
   const surveyed = types.map(({ messageType, onFailedKey = 'block', rate }) => ({
     messageType,
     onFailedKey,
     rate,
+    owner,
   }));
   return store.surveyTypes?.bind(store, consumer, surveyed);
 }

@@ -1,4 +1,5 @@
 import { DatabaseUnavailable } from '../../core/errors.ts';
+import type { Owner } from '../../core/owners.ts';
 import type { MetricName } from '../../core/telemetry.ts';
 import type { TypeSurvey } from '../../inbox/store/store.ts';
 import type { Remembered } from '../../inbox/worker/durations.ts';
@@ -12,6 +13,7 @@ import { type Waker, wakeTypes } from '../../publish/waker.ts';
 import { once, parallelismOf, sharedConnections } from '../runtime/connections.ts';
 import type { InboxConnections, InboxConnector } from '../runtime/engine.ts';
 import { type Invocation, type InvocationContext, invocation, startOnce } from '../runtime/invocation.ts';
+import { ownerOf } from '../runtime/owner.ts';
 import { countZeros } from '../runtime/telemetry.ts';
 import { inboxWakers, relayWaker } from '../runtime/wake.ts';
 import {
@@ -124,6 +126,9 @@ export function handlerFunction<Tx>(
         consumer: started.consumer,
         messageTypes: types.map(({ messageType }) => messageType),
       });
+      const { consumer, settings } = started;
+      const { database, tables } = settings;
+      context?.serves?.(types.map(({ messageType }) => ({ database, tables, consumer, messageType })));
       if (trigger.dueAt) {
         await ownWaker(started, running)?.passOn(trigger.dueAt);
         return acknowledge(trigger, name);
@@ -141,9 +146,11 @@ async function run<Tx>(started: Started<Tx>, running: Invocation, trigger: Trigg
   const names = started.types.map(({ messageType }) => messageType);
   const wakers = inboxWakers(started.settings, telemetry.logger);
   if (trigger.sweep) countZeros(telemetry, WATCHED, names);
+  const owner = ownerOf(started.settings, running);
   let lastSurvey: readonly TypeSurvey[] | undefined;
   const report = await handleDue(
     ...bindTypes(started, running, {
+      owner,
       wake: (types) => wakeTypes(wakers, types),
       onLastSurvey(found) {
         lastSurvey = found;
@@ -155,7 +162,7 @@ async function run<Tx>(started: Started<Tx>, running: Invocation, trigger: Trigg
   const waker = ownWaker(started, running);
   // A database that let nothing through is left to the sweep: a wake would only add to its load.
   if (waker && (unavailable === undefined || progress)) {
-    const nextDueSeconds = workLeft ? 0 : await secondsToNextDue(started, lastSurvey);
+    const nextDueSeconds = workLeft ? 0 : await secondsToNextDue(started, owner, lastSurvey);
     // Waiting for a rate or a hold is what the handler asked for, so it does not count as a wake without progress.
     const waits = limited && (nextDueSeconds !== 0 || report.claimed > 0);
     await wakeNext(
@@ -180,7 +187,7 @@ function ownWaker<Tx>({ settings, types }: Started<Tx>, { telemetry }: Invocatio
 function bindTypes<Tx>(
   { engine, types, oneAtATime, settings, connections, consumer, parallelism }: Started<Tx>,
   { deadline, signal, telemetry, onHost, harness }: Invocation,
-  callbacks: Pick<HandleOptions<unknown, Tx>, 'wake' | 'onLastSurvey'>,
+  ofRun: Pick<HandleOptions<unknown, Tx>, 'owner' | 'wake' | 'onLastSurvey'>,
 ): HandleOptions<unknown, Tx>[] {
   const relay = relayWaker(settings, telemetry.logger);
   const wakers = inboxWakers(settings, telemetry.logger);
@@ -206,7 +213,7 @@ function bindTypes<Tx>(
     deadline,
     signal,
     telemetry,
-    ...callbacks,
+    ...ofRun,
     ...(renews && renewedLeases(connections.inbox, minimumSeconds * 1000, signal, telemetry.logger)),
   };
   return types.map(({ onFailed, serializeKeys, ...type }) => {
@@ -227,9 +234,10 @@ function bindTypes<Tx>(
 
 async function secondsToNextDue<Tx>(
   { connections, consumer, types }: Started<Tx>,
+  owner: Owner | undefined,
   lastSurvey: readonly TypeSurvey[] | undefined,
 ): Promise<number | undefined> {
-  const ask = surveyOf({ store: connections.inbox, consumer }, types);
+  const ask = surveyOf({ store: connections.inbox, consumer, owner }, types);
   // If the survey fails, each type is asked by itself, and that reports the error.
   const survey = lastSurvey ?? (await ask?.().catch(() => undefined));
   let soonest = Infinity;

@@ -19,6 +19,7 @@ import type { Destinations } from '../../publish/publisher.ts';
 import { checkPerConnection, once, sharedConnections } from '../runtime/connections.ts';
 import type { Connector, RelayConnections } from '../runtime/engine.ts';
 import { type InvocationContext, invocation } from '../runtime/invocation.ts';
+import { ownerOf } from '../runtime/owner.ts';
 import { prepare } from '../runtime/prepare.ts';
 import { countZeros } from '../runtime/telemetry.ts';
 import { relayWaker } from '../runtime/wake.ts';
@@ -99,7 +100,8 @@ export function relayFor(
 
     let warm = false;
     return (event, context) =>
-      invocation(context, async ({ deadline, signal, telemetry }) => {
+      invocation(context, async (running) => {
+        const { deadline, signal, telemetry } = running;
         const trigger = readTrigger(event, 'The relay');
         const relay = await start();
         const waker = relayWaker(relay.settings, telemetry.logger);
@@ -119,6 +121,7 @@ export function relayFor(
           // A new deployment may have changed `onFailedKey`, so a cold start does the housekeeping too.
           woken: warm && !trigger.sweep,
           sweepSeconds: relay.settings.relay.sweepSeconds,
+          owner: ownerOf(relay.settings, running),
         });
         warm = true;
         await wakeNext(waker, { ...report, progress: report.settled > 0 }, trigger, telemetry);

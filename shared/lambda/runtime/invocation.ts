@@ -13,6 +13,14 @@ export interface InvocationContext extends InvocationIdentity {
   getRemainingTimeInMillis?(): number;
   /** Set by a host that decides for itself when to stop. It replaces SIGTERM. */
   readonly shutdown?: AbortSignal;
+  /** @internal A host learns through it what a handler serves. The context also passes through middy and other wrappers. */
+  readonly serves?: (lanes: readonly ServedLane[]) => void;
+}
+
+/** @internal One consumer's type in one inbox table. */
+export interface ServedLane extends Pick<Settings, 'database' | 'tables'> {
+  readonly consumer: string;
+  readonly messageType: string;
 }
 
 /** What one invocation works with. */

@@ -31,6 +31,10 @@ export interface Settings {
   readonly tables: TableOptions;
   /** This service's name in the messages that it publishes. */
   readonly source: string | undefined;
+  /** @internal With the source, it tells this deployment from others that use the same tables. */
+  readonly serviceName?: string | undefined;
+  /** @internal Other deployments serve this one's lanes on purpose. */
+  readonly sharesTables?: boolean | undefined;
   /** Logical destination names. Empty if this function publishes nothing. */
   readonly destinations: Readonly<Record<string, DestinationSettings>>;
   /** Emulator endpoints. The clients need them explicitly, because an emulator's queue URLs may not resolve. */
@@ -117,6 +121,9 @@ export const variables = optional({
   RELAYBOX_INBOX_TABLE: text(),
   RELAYBOX_PLAN_HINTS: oneOf(...planHintLevels),
   RELAYBOX_SOURCE: text(),
+  POWERTOOLS_SERVICE_NAME: v.string(),
+  RELAYBOX_SERVICE_NAME: v.string(),
+  RELAYBOX_SHARED_TABLES: oneOf('accepted'),
   RELAYBOX_DESTINATIONS: fromText(named(destination)),
   AWS_ENDPOINT_URL_SQS: text(),
   AWS_ENDPOINT_URL_SNS: text(),
@@ -166,6 +173,8 @@ export function readSettings(environment: Environment = process.env, { ownStore 
       planHints: env.RELAYBOX_PLAN_HINTS,
     }),
     source: env.RELAYBOX_SOURCE,
+    serviceName: env.RELAYBOX_SERVICE_NAME ?? env.POWERTOOLS_SERVICE_NAME,
+    sharesTables: env.RELAYBOX_SHARED_TABLES === 'accepted',
     destinations: env.RELAYBOX_DESTINATIONS ?? {},
     endpoints: {
       sqs: env.AWS_ENDPOINT_URL_SQS,

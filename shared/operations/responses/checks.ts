@@ -9,7 +9,7 @@ export interface Finding {
   readonly check: string;
   readonly severity: Severity;
   readonly what: string;
-  /** What to do. Empty if nothing is wrong. */
+  /** What to do. Empty if the check found nothing. An `ok` finding that has one is worth a mention. */
   readonly todo: string;
   readonly action?: Action;
 }

@@ -31,6 +31,24 @@ export interface BreakerStatus {
   readonly lastError: string | null;
 }
 
+/** A deployment whose workers have served a lane. */
+export interface LaneOwner {
+  readonly source: string | null;
+  readonly serviceName: string | null;
+  /** Its workers run outside Lambda. */
+  readonly host: boolean;
+  readonly since: string;
+  readonly lastSeenSeconds: number;
+}
+
+/** Several deployments have served one lane. */
+export interface Sharing {
+  /** Two of them still run, and have run side by side for 15 minutes. Otherwise one may have replaced the other. */
+  readonly overlap: boolean;
+  /** In the order in which they appeared. */
+  readonly deployments: readonly LaneOwner[];
+}
+
 /** Every unfinished or Failed message counts in exactly one of due, waiting, parked, leased and failed. */
 export interface LaneStatus {
   readonly lane: LaneName;
@@ -69,6 +87,8 @@ export interface LaneStatus {
   readonly recentlyProcessed?: Count;
   /** Whether a relay that knows this destination has run recently. Only outbox lanes have it. */
   readonly served?: boolean;
+  /** Set if another deployment has served the lane too, unless that is accepted. */
+  readonly sharing?: Sharing;
 }
 
 /** What `status`, `failed`, `groups` and `doctor` cannot see. */

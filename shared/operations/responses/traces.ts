@@ -1,3 +1,4 @@
+import type { LaneStatus } from './lanes.ts';
 import type { ListedMessage } from './messages.ts';
 
 /** The rows that a trace reads of each stretch of a table, by default and at most. */
@@ -51,4 +52,6 @@ export interface TraceResponse {
   /** Null if the search read all of both tables. */
   readonly stopped: SearchStop | null;
   readonly archive: ArchiveAccess;
+  /** The messages' lanes that several deployments have served, if any. */
+  readonly sharedLanes?: readonly Pick<LaneStatus, 'lane' | 'sharing'>[];
 }

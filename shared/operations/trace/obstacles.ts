@@ -1,36 +1,20 @@
 import { rateText } from '../format.ts';
 import { handlerNote, isAtRate, missingWorker, seemsUnhandled } from '../lane-state.ts';
-import type { Deployment, Operations } from '../port.ts';
-import type { ListedMessage, Obstacle } from '../responses.ts';
-import { laneStatus } from '../status.ts';
+import type { Operations } from '../port.ts';
+import type { LaneStatus, ListedMessage, Obstacle } from '../responses.ts';
 
-/** Returns a function that says what holds a message up. It reads each lane and each key once. */
+/** Returns a function that says what holds a message up. It reads each key once. */
 export function obstaclesIn(
   store: Operations,
-  { isConfigured }: Deployment,
+  lanes: readonly LaneStatus[],
 ): (message: ListedMessage) => Promise<Obstacle | null> {
+  const statuses = new Map(lanes.map((status) => [JSON.stringify(status.lane), status]));
   const known = new Map<string, Obstacle | null>();
   async function once(key: unknown, look: () => Promise<Obstacle | null>): Promise<Obstacle | null> {
     const name = JSON.stringify(key);
     if (!known.has(name)) known.set(name, await look());
     return known.get(name) ?? null;
   }
-
-  const ofLane = ({ lane }: ListedMessage) =>
-    once(lane, async () => {
-      const [row] = await store.figures(lane.box, [lane]);
-      if (!row) return null;
-      const status = laneStatus(lane.box, row, isConfigured);
-      const { pause, breaker, throttled, rate } = status;
-      if (pause) return { kind: 'paused', reason: `${pause.by ?? 'an operator'}: ${pause.reason ?? ''}` };
-      // A handler that was removed during an outage leaves its type unavailable for good.
-      if (seemsUnhandled(status)) return { kind: 'no-handler', reason: handlerNote(status) };
-      if (breaker) return { kind: 'unavailable', reason: breaker.lastError };
-      if (throttled) return { kind: 'throttled', reason: throttled.reason };
-      if (rate && isAtRate(status)) return { kind: 'rate', reason: rateText(rate) };
-      const missing = missingWorker(status);
-      return missing ? { kind: `no-${missing}`, reason: null } : null;
-    });
 
   function ofKey({ lane, source, partitionKey }: ListedMessage) {
     // An inbox key spans all types of its consumer and source.
@@ -54,6 +38,21 @@ export function obstaclesIn(
     if (place === 'parked') return await ofKey(message);
     // A refunded attempt leaves only its error. So does a requeue, but also no time.
     const retrying = retryCount > 0 || (reason !== null && message.nextAttemptAt !== null);
-    return (await ofLane(message)) ?? (retrying ? { kind: 'retrying', reason } : null);
+    return (
+      ofLane(statuses.get(JSON.stringify(message.lane))) ?? (retrying ? { kind: 'retrying', reason } : null)
+    );
   };
+}
+
+function ofLane(status: LaneStatus | undefined): Obstacle | null {
+  if (!status) return null;
+  const { pause, breaker, throttled, rate } = status;
+  if (pause) return { kind: 'paused', reason: `${pause.by ?? 'an operator'}: ${pause.reason ?? ''}` };
+  // A handler that was removed during an outage leaves its type unavailable for good.
+  if (seemsUnhandled(status)) return { kind: 'no-handler', reason: handlerNote(status) };
+  if (breaker) return { kind: 'unavailable', reason: breaker.lastError };
+  if (throttled) return { kind: 'throttled', reason: throttled.reason };
+  if (rate && isAtRate(status)) return { kind: 'rate', reason: rateText(rate) };
+  const missing = missingWorker(status);
+  return missing ? { kind: `no-${missing}`, reason: null } : null;
 }

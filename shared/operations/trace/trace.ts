@@ -4,6 +4,7 @@ import type { Deployment, Operations } from '../port.ts';
 import { type RequestOf, rowIdIn } from '../requests.ts';
 import type { TracedMessage, TraceResponse } from '../responses.ts';
 import { situation } from '../show.ts';
+import { statusOf } from '../status.ts';
 import { Finder, type Found, MOST_MESSAGES } from './finder.ts';
 import { obstaclesIn } from './obstacles.ts';
 
@@ -49,9 +50,13 @@ export async function trace(
   const shared = new Set<string | null>(correlationIds());
   const own = finder.all.filter(isOwn);
   const others = finder.all.filter((found) => !isOwn(found) && shared.has(found.message.correlationId));
-  const obstacleOf = obstaclesIn(store, deployment);
+  const shown = [...own, ...others].slice(0, MOST_MESSAGES);
+  const names = shown.map(({ message }) => message.lane);
+  const lanes = await statusOf(store, names, deployment);
+  const sharedLanes = lanes.flatMap(({ lane, sharing }) => (sharing ? [{ lane, sharing }] : []));
+  const obstacleOf = obstaclesIn(store, lanes);
   const messages: TracedMessage[] = [];
-  for (const found of [...own, ...others].slice(0, MOST_MESSAGES)) {
+  for (const found of shown) {
     const { message, row, archived } = found;
     messages.push({
       ...message,
@@ -66,6 +71,7 @@ export async function trace(
     more: finder.overflowed || own.length + others.length > MOST_MESSAGES,
     stopped: finder.stopped,
     archive: finder.archive,
+    ...(sharedLanes.length > 0 && { sharedLanes }),
   };
 }
 

@@ -1,6 +1,7 @@
 /** A trace in words, for the command line and the console. It runs in the browser too: import nothing from Node. */
 import { amount, duration, oneLine, plural } from '../format.ts';
 import type { ListedMessage, Obstacle, SearchStop, TracedMessage, TraceResponse } from '../responses.ts';
+import { sharingNotes } from '../sharing/wording.ts';
 
 export type StuckMessage = TracedMessage & { readonly obstacle: Obstacle };
 
@@ -70,12 +71,13 @@ export function stopNote({ rows, unfinished, from, to }: SearchStop): string {
   return `The search stopped early, so it may have missed messages. It read only ${parts.filter(Boolean).join(', and only ')}.`;
 }
 
-/** What else the trace leaves out. */
-export function notes({ messages, more, archive }: TraceResponse): string[] {
+/** What else the reader of a trace should know. */
+export function notes({ messages, more, archive, sharedLanes = [] }: TraceResponse): string[] {
   const own = messages.filter(({ match }) => match === 'id');
   const unreceived =
     own.length > 0 && own.every(({ lane, place }) => lane.box === 'outbox' && place === 'processed');
   return [
+    ...sharingNotes(sharedLanes).map(({ what, todo }) => `${what} ${todo}`),
     more && 'More messages match than are shown. Failed and pending ones were taken first.',
     messages.some(({ place, obstacle }) => place === 'due' && !obstacle) &&
       'No worker has taken a due message yet. If that lasts for a minute, trace it again: its worker may be missing.',

@@ -1,3 +1,4 @@
+import type { Owner } from '../../core/owners.ts';
 import type { AddResult, OutboxRow, OutgoingMessage } from '../../message/message.ts';
 
 declare const claimed: unique symbol;
@@ -186,6 +187,8 @@ export interface OutboxStore
 
   /** Records a successful cycle for `health` and `doctor`. The destinations count as served for `servedSeconds`. */
   recordCycle?(destinations: readonly string[], servedSeconds: number): Promise<void>;
+  /** @internal Also records the relay's deployment on the destinations. */
+  recordCycle?(destinations: readonly string[], servedSeconds: number, owner?: Owner): Promise<void>;
 }
 
 /** An outbox store with every optional method, as the relay uses it. Relaybox's own stores are full. */

@@ -327,7 +327,7 @@ describe('the essential level', () => {
     const read = [
       ...JSON.stringify(alarmsOf(essential)).matchAll(/"MetricName":"(\w+)","Namespace":"Relaybox"/g),
     ];
-    expect(read).toHaveLength(7);
+    expect(read).toHaveLength(8);
     for (const [, name] of read) expect([...essentialMetrics]).toContain(name);
   });
 });

@@ -5,6 +5,7 @@ import type { ClaimRequest, InboxLane, InboxOutage } from '../../../inbox/store/
 import type { Database, InboxDatabase } from '../driver/database.ts';
 import { execute } from '../driver/execute.ts';
 import { type Placeholders, statement } from '../driver/statement.ts';
+import { firstOwner, OWNER, ownerValues, withOwner } from '../lane-owners.ts';
 import type { Names } from '../names.ts';
 import { FAILED, PROCESSING, underOtherPolicy } from '../sql.ts';
 import { changeRows, inboxFailed } from './keys.ts';
@@ -42,22 +43,23 @@ export function laneIsActive(names: Names, $: Lane, probing: boolean): string {
 export const probeIsDue = `unavailable_until_utc <= now() AND NOT ${held}`;
 
 /** Records a claim in the lane `l`, whose row exists. */
-export function noteAgain(blocks: string, hasRate: string): string {
+export function noteAgain(blocks: string, hasRate: string, $: Placeholders<(typeof OWNER)[number]>): string {
   return `ON CONFLICT (consumer, message_type) DO UPDATE SET last_claim_at_utc = now(), blocks_keys = ${blocks},
   blocks_keys_since_utc = CASE WHEN l.blocks_keys = ${blocks} THEN l.blocks_keys_since_utc ELSE now() END,
-  start_log = CASE WHEN ${hasRate} THEN l.start_log END`;
+  start_log = CASE WHEN ${hasRate} THEN l.start_log END,
+  owners = ${withOwner('l.owners', $)}`;
 }
 
 export const policyChanged = `blocks_keys_since_utc > now() - interval '1 hour'`;
 
 const recordClaim = statement({
-  parameters: [...LANE, 'blocks', 'hasRate'],
+  parameters: [...LANE, 'blocks', 'hasRate', ...OWNER],
   writes: true,
   sql: (names, $) => `
-INSERT INTO ${names.inboxLanes} AS l (consumer, message_type, last_claim_at_utc, blocks_keys, blocks_keys_since_utc)
-VALUES (${$.consumer}, ${$.messageType}, now(), ${$.blocks}, now())
-${noteAgain($.blocks, `${$.hasRate}::boolean`)}
-RETURNING ${policyChanged} AS changed`,
+INSERT INTO ${names.inboxLanes} AS l (consumer, message_type, last_claim_at_utc, blocks_keys, blocks_keys_since_utc, owners)
+VALUES (${$.consumer}, ${$.messageType}, now(), ${$.blocks}, now(), ${firstOwner($)})
+${noteAgain($.blocks, `${$.hasRate}::boolean`, $)}
+RETURNING ${policyChanged} AS changed, message_type AS lane, owners::text`,
 });
 
 /** `ClaimStatements.noteClaim`. */
@@ -68,8 +70,10 @@ export async function noteClaim(database: Database, names: Names, request: Claim
       ...request,
       blocks: request.onFailedKey === 'block',
       hasRate: request.rate !== undefined,
+      ...ownerValues(request.owner),
     }),
   );
+  request.owner?.meet(rows);
   return rows[0]?.['changed'] === true;
 }
 

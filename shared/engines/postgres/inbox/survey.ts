@@ -3,6 +3,7 @@ import type { SurveyStatements } from '../../../inbox/store/survey.ts';
 import type { Database } from '../driver/database.ts';
 import { execute } from '../driver/execute.ts';
 import { statement } from '../driver/statement.ts';
+import { firstOwner, OWNER, ownerValues } from '../lane-owners.ts';
 import type { Names } from '../names.ts';
 import { PROCESSING } from '../sql.ts';
 import {
@@ -25,7 +26,11 @@ export function surveyStatements(database: Database, names: Names): SurveyStatem
       const messageTypes = types.map(({ messageType }) => messageType).sort();
       const blocking = types.flatMap((type) => (type.onFailedKey === 'block' ? type.messageType : []));
       const rated = types.flatMap((type) => (type.rate ? type.messageType : []));
-      return (await execute(database, recordClaims(names, { consumer, messageTypes, blocking, rated }))).rows;
+      const owner = types[0]?.owner;
+      const values = { consumer, messageTypes, blocking, rated, ...ownerValues(owner) };
+      const { rows } = await execute(database, recordClaims(names, values));
+      owner?.meet(rows);
+      return rows;
     },
     async survey(consumer, messageTypes) {
       return (await execute(database, surveyLanes(names, { consumer, messageTypes }))).rows;
@@ -34,14 +39,15 @@ export function surveyStatements(database: Database, names: Names): SurveyStatem
 }
 
 const recordClaims = statement({
-  parameters: ['consumer', 'messageTypes', 'blocking', 'rated'],
+  parameters: ['consumer', 'messageTypes', 'blocking', 'rated', ...OWNER],
   prepared: true,
   writes: true,
   sql: (names, $) => `
-INSERT INTO ${names.inboxLanes} AS l (consumer, message_type, last_claim_at_utc, blocks_keys, blocks_keys_since_utc)
-SELECT ${$.consumer}::text, name, now(), name = ANY (${$.blocking}::text[]), now() FROM unnest(${$.messageTypes}::text[]) AS t (name)
-${noteAgain('EXCLUDED.blocks_keys', `l.message_type::text = ANY (${$.rated}::text[])`)}
-RETURNING message_type, start_log, ${policyChanged} AND (
+INSERT INTO ${names.inboxLanes} AS l (consumer, message_type, last_claim_at_utc, blocks_keys, blocks_keys_since_utc, owners)
+SELECT ${$.consumer}::text, name, now(), name = ANY (${$.blocking}::text[]), now(), ${firstOwner($)}
+FROM unnest(${$.messageTypes}::text[]) AS t (name)
+${noteAgain('EXCLUDED.blocks_keys', `l.message_type::text = ANY (${$.rated}::text[])`, $)}
+RETURNING message_type, message_type AS lane, owners::text, start_log, ${policyChanged} AND (
   SELECT true FROM ${otherPolicyRows(names, { consumer: $.consumer, messageType: 'l.message_type', blocks: 'l.blocks_keys' })} LIMIT 1
 ) AS other_policy`,
 });

@@ -20,10 +20,11 @@ const keysWaiting = 'NOT blocked AND next_attempt_at_utc IS NOT NULL';
 /** Not leased. The state matters because these indexes can also hold rows that another program ended. */
 const free = `(state = ${PENDING} OR (state = ${PROCESSING} AND (locked_until_utc IS NULL OR locked_until_utc <= now())))`;
 
-/** The breaker and the pause of the lane `n`. */
+/** The breaker, the pause and the owners of the lane `n`. `to_jsonb` also works before the migration that adds `owners`. */
 const laneState = `n.failures, n.last_error, coalesce(${paused('n')}, false) AS paused,
   ${iso('n.unavailable_since_utc')} AS unavailable_since, ${iso('n.unavailable_until_utc')} AS unavailable_until,
-  n.paused_by, n.paused_reason, ${iso('n.paused_at_utc')} AS paused_at, ${iso('n.paused_until_utc')} AS paused_until`;
+  n.paused_by, n.paused_reason, ${iso('n.paused_at_utc')} AS paused_at, ${iso('n.paused_until_utc')} AS paused_until,
+  pg_catalog.to_jsonb(n) ->> 'owners' AS owners, ${NOW_MS} AS now_ms`;
 
 /**
  * A loose index scan: one probe per lane, regardless of its size, up to a limit. `where` must be the
@@ -106,7 +107,7 @@ SELECT l.consumer, l.message_type, r.free AS ready_due, r.busy AS ready_busy, c.
   ${age('least(a1.since, a2.since, a3.since, a4.since, a5.since)')} AS oldest_due_seconds,
   floor(extract(epoch FROM now() - n.last_claim_at_utc))::float8 AS last_claim_seconds, f.on_failed_missed,
   CASE WHEN n.throttled_until_utc > now() THEN ${iso('n.throttled_until_utc')} END AS throttled_until, n.throttled_reason,
-  n.start_log, ${NOW_MS} AS now_ms,
+  n.start_log,
   ${laneState}
 FROM unnest(${$.consumers}::text[], ${$.messageTypes}::text[]) AS l(consumer, message_type)
 LEFT JOIN ${names.inboxLanes} AS n ON n.consumer = l.consumer AND n.message_type = l.message_type

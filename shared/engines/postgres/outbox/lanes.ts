@@ -1,8 +1,10 @@
 import { defaults } from '../../../core/defaults.ts';
+import type { Owner } from '../../../core/owners.ts';
 import type { OutboxLanes } from '../../../outbox/store/on-engine.ts';
 import type { Database } from '../driver/database.ts';
 import { execute, shielded } from '../driver/execute.ts';
 import { type Placeholders, statement } from '../driver/statement.ts';
+import { firstOwner, hasOtherOwner, OWNER, ownerIsFresh, ownerValues, withOwner } from '../lane-owners.ts';
 import type { Names } from '../names.ts';
 import { insertRows } from '../producer.ts';
 import { type Floors, NO_FLOOR } from './floors.ts';
@@ -32,8 +34,10 @@ export function outboxLanes(database: Database, names: Names, floors: Floors): O
       await floors.note(lease, 0, true);
     },
 
-    async recordCycle(destinations, servedSeconds) {
-      await execute(database, recordCycle(names, { destinations, servedSeconds }));
+    async recordCycle(destinations, servedSeconds, owner?: Owner) {
+      const values = { destinations, servedSeconds, ...ownerValues(owner) };
+      const { rows } = await execute(database, recordCycle(names, values));
+      owner?.meet(rows);
     },
   };
 }
@@ -101,22 +105,31 @@ UPDATE ${names.leases} SET lock_token = NULL, locked_until_utc = clock_timestamp
 WHERE destination = ${$.destination} AND bucket = ANY (ARRAY(SELECT bucket FROM mine))`,
 });
 
-/** Writes at most once every ten seconds, and adds those ten to the time served. */
+/**
+ * Each deployment writes at most once every ten seconds, and adds those ten to the time served. Returns the lanes that
+ * have another owner's record. PostgreSQL runs the last write first, which is the order in which earlier releases lock.
+ */
 const recordCycle = statement({
-  parameters: ['destinations', 'servedSeconds'],
+  parameters: ['destinations', 'servedSeconds', ...OWNER],
   prepared: true,
   writes: true,
   sql(names, $) {
     const until = `now() + make_interval(secs => ${$.servedSeconds}::float8)`;
     return `
 WITH served AS (
-  INSERT INTO ${names.lanes} AS n (destination, served_until_utc)
-  SELECT d.name, ${until} + interval '10 seconds' FROM unnest(${$.destinations}::text[]) AS d(name)
-  WHERE NOT EXISTS (SELECT FROM ${names.lanes} WHERE destination = d.name AND served_until_utc > ${until}) ORDER BY d.name
-  ON CONFLICT (destination) DO UPDATE SET served_until_utc = greatest(n.served_until_utc, excluded.served_until_utc)
+  INSERT INTO ${names.lanes} AS n (destination, served_until_utc, owners)
+  SELECT d.name, ${until} + interval '10 seconds', ${firstOwner($)}
+  FROM unnest(${$.destinations}::text[]) AS d(name)
+  WHERE NOT EXISTS (SELECT FROM ${names.lanes} WHERE destination = d.name AND served_until_utc > ${until} AND ${ownerIsFresh('owners', $)})
+  ORDER BY d.name
+  ON CONFLICT (destination) DO UPDATE SET served_until_utc = greatest(n.served_until_utc, excluded.served_until_utc),
+    owners = ${withOwner('n.owners', $)}
+), cycle AS (
+  INSERT INTO ${names.workers} (worker, last_cycle_at_utc) SELECT 'outbox-relay', now()
+  WHERE NOT EXISTS (SELECT FROM ${names.workers} WHERE worker = 'outbox-relay' AND last_cycle_at_utc > now() - interval '10 seconds')
+  ON CONFLICT (worker) DO UPDATE SET last_cycle_at_utc = excluded.last_cycle_at_utc
 )
-INSERT INTO ${names.workers} (worker, last_cycle_at_utc) SELECT 'outbox-relay', now()
-WHERE NOT EXISTS (SELECT FROM ${names.workers} WHERE worker = 'outbox-relay' AND last_cycle_at_utc > now() - interval '10 seconds')
-ON CONFLICT (worker) DO UPDATE SET last_cycle_at_utc = excluded.last_cycle_at_utc`;
+SELECT destination AS lane, owners::text FROM ${names.lanes}
+WHERE destination = ANY (${$.destinations}::text[]) AND ${hasOtherOwner('owners', $)}`;
   },
 });

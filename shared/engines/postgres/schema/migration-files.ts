@@ -11,6 +11,7 @@ export const migrationFiles = [
   '0009_limits.sql',
   '0010_routine_locks.sql',
   '0011_replay_erase.sql',
+  '0012_owners.sql',
 ] as const;
 
 /** The schema version that this build works with. */

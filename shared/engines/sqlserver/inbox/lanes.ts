@@ -1,11 +1,12 @@
 import { storable } from '../../../core/text.ts';
-import { numberOrUndefined } from '../../../core/values.ts';
+import { isTrue, numberOrUndefined } from '../../../core/values.ts';
 import type { Written } from '../../../inbox/store/settle.ts';
 import type { ClaimRequest, InboxLane, InboxOutage } from '../../../inbox/store/store.ts';
 import { digestGiven, digestOf } from '../digest.ts';
 import { retried } from '../driver/connection-errors.ts';
 import type { Database, InboxDatabase } from '../driver/database.ts';
 import { besides, type FilteredIndex, rowsIn, taking, writing } from '../hints.ts';
+import { ownerValues, recordOwner } from '../lane-owners.ts';
 import type { Names } from '../names.ts';
 import { idsOf, idText, insertMissing, later, never, now, paused } from '../sql.ts';
 import { changeUnderKeys, distinctKeys } from './keys.ts';
@@ -53,11 +54,13 @@ export const policyChanged = `[BlocksKeysSinceUtc] > DATEADD(hour, -1, ${now})`;
 /** `ClaimStatements.noteClaim`. */
 export async function noteClaim(database: Database, names: Names, request: ClaimRequest): Promise<boolean> {
   const text = `${createLane(names)}
-${noteAgain(names, lane, '@p4', '@p5')}
-SELECT 1 AS [recent] FROM ${names.inboxLanes} WHERE [LaneDigest] = ${lane} AND ${policyChanged};`;
-  const values = [...policyValues(request), request.rate !== undefined];
+${noteAgain(names, lane, '@p4', '@p5')}${recordOwner(names.inboxLanes, `l.[LaneDigest] = ${lane}`, 6)}
+SELECT CASE WHEN ${policyChanged} THEN 1 ELSE 0 END AS [recent], [MessageType] AS [lane], [Owners] AS [owners]
+FROM ${names.inboxLanes} WHERE [LaneDigest] = ${lane};`;
+  const values = [...policyValues(request), request.rate !== undefined, ...ownerValues(request.owner)];
   const { rows } = await retried(() => database.query(text, values));
-  return rows.length > 0;
+  request.owner?.meet(rows);
+  return isTrue(rows[0]?.['recent']);
 }
 
 /** `ClaimStatements.applyKeyPolicy`. */

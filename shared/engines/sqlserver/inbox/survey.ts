@@ -4,6 +4,7 @@ import { digestFrom, digestHex } from '../digest.ts';
 import { retried } from '../driver/connection-errors.ts';
 import type { Database } from '../driver/database.ts';
 import { dirty, type FilteredIndex, looking, rowsIn, seek } from '../hints.ts';
+import { ownerValues, recordOwner } from '../lane-owners.ts';
 import type { Names } from '../names.ts';
 import { ascending, free, insertMissing, now } from '../sql.ts';
 import { laneIsActive, nextDueSql, noteAgain, policyChanged, probeIsDue } from './lanes.ts';
@@ -18,8 +19,11 @@ export function surveyStatements(database: Database, names: Names): SurveyStatem
         blocks: onFailedKey === 'block',
         rated: rate !== undefined,
       }));
-      return (await retried(() => database.query(recordClaims(names), [JSON.stringify(lanes), consumer])))
-        .rows;
+      const owner = types[0]?.owner;
+      const values = [JSON.stringify(lanes), consumer, ...ownerValues(owner)];
+      const { rows } = await retried(() => database.query(recordClaims(names), values));
+      owner?.meet(rows);
+      return rows;
     },
     async survey(consumer, messageTypes) {
       const lanes = messageTypes.map((type) => laneOf(consumer, type));
@@ -45,15 +49,16 @@ function recordClaims(names: Names): string {
   const otherPolicy = `SELECT 1 FROM ${rowsIn(names, 'inbox_index_failed', 'i', seek, dirty)} AND i.[LaneDigest] = @lane AND i.[Consumer] = @p2 AND i.[MessageType] = @type
     AND i.[PartitionKey] IS NOT NULL AND ISNULL(i.[BlocksKey], 0) <> @blocks`;
   const note = `${insertMissing(names.inboxLanes, { LaneDigest: '@lane', Consumer: '@p2', MessageType: '@type' })}
-${noteAgain(names, '@lane', '@blocks', '@rated')}
+${noteAgain(names, '@lane', '@blocks', '@rated')}${recordOwner(names.inboxLanes, 'l.[LaneDigest] = @lane', 3)}
   SET @other = 0;
-  SELECT @log = l.[StartLog], @changed = CASE WHEN l.${policyChanged} THEN 1 ELSE 0 END FROM ${names.inboxLanes} AS l WHERE l.[LaneDigest] = @lane;
+  SELECT @log = l.[StartLog], @owners = l.[Owners], @changed = CASE WHEN l.${policyChanged} THEN 1 ELSE 0 END FROM ${names.inboxLanes} AS l WHERE l.[LaneDigest] = @lane;
   IF @changed = 1 SET @other = CASE WHEN EXISTS (${otherPolicy}) THEN 1 ELSE 0 END;
-  INSERT INTO @noted ([MessageType], [StartLog], [OtherPolicy]) VALUES (@type, @log, @other);`;
+  INSERT INTO @noted ([MessageType], [StartLog], [Owners], [OtherPolicy]) VALUES (@type, @log, @owners, @other);`;
   return `
-DECLARE @log NVARCHAR(MAX), @changed BIT, @other BIT;
-DECLARE @noted TABLE ([MessageType] NVARCHAR(200) NOT NULL, [StartLog] NVARCHAR(MAX) NULL, [OtherPolicy] BIT NOT NULL);${eachLane(note)}
-SELECT n.[MessageType] AS [message_type], n.[StartLog] AS [start_log], n.[OtherPolicy] AS [other_policy] FROM @noted AS n;`;
+DECLARE @log NVARCHAR(MAX), @owners NVARCHAR(MAX), @changed BIT, @other BIT;
+DECLARE @noted TABLE ([MessageType] NVARCHAR(200) NOT NULL, [StartLog] NVARCHAR(MAX) NULL, [Owners] NVARCHAR(MAX) NULL, [OtherPolicy] BIT NOT NULL);${eachLane(note)}
+SELECT n.[MessageType] AS [message_type], n.[StartLog] AS [start_log], n.[OtherPolicy] AS [other_policy],
+  n.[MessageType] AS [lane], n.[Owners] AS [owners] FROM @noted AS n;`;
 }
 
 /**

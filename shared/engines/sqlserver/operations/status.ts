@@ -15,11 +15,12 @@ import { age, dueIndex, flag, scanLimit } from './shared.ts';
 const keyedRows = (names: Names, access = by): string =>
   `${rowsIn(names, 'inbox_index_key', 'r', access)} AND r.[State] IN (0, 1, 3)`;
 
-/** The breaker and the pause of lane `n`. */
+/** The breaker, the pause and the owners of lane `n`. */
 const laneState = `n.[Failures] AS [failures], n.[LastError] AS [last_error],
   ${iso('n.[UnavailableSinceUtc]')} AS [unavailable_since], ${iso('n.[UnavailableUntilUtc]')} AS [unavailable_until],
   ${flag(paused('n'))} AS [paused], n.[PausedBy] AS [paused_by], n.[PausedReason] AS [paused_reason],
-  ${iso('n.[PausedAtUtc]')} AS [paused_at], ${iso('n.[PausedUntilUtc]')} AS [paused_until]`;
+  ${iso('n.[PausedAtUtc]')} AS [paused_at], ${iso('n.[PausedUntilUtc]')} AS [paused_until],
+  n.[Owners] AS [owners], ${nowMs} AS [now_ms]`;
 
 /** A loose index scan into `@lanes`, one probe per lane, for at most `@p1` lanes. `probe` sets `@next` to the lane after `@place`. */
 function looseScan(first: string, probe: string, lane: string): string {
@@ -102,7 +103,7 @@ SELECT l.[Consumer] AS [consumer], l.[MessageType] AS [message_type],
   ${blockedKeys(`i.[BlocksKey] FROM ${failed}`)} AS [blocked],
   ${age('a.[Since]')} AS [oldest_due_seconds], ${age('n.[LastClaimAtUtc]')} AS [last_claim_seconds],
   CASE WHEN n.[ThrottledUntilUtc] > ${now} THEN ${iso('n.[ThrottledUntilUtc]')} END AS [throttled_until],
-  n.[ThrottledReason] AS [throttled_reason], n.[StartLog] AS [start_log], ${nowMs} AS [now_ms],
+  n.[ThrottledReason] AS [throttled_reason], n.[StartLog] AS [start_log],
   f.[Missed] AS [on_failed_missed], ${laneState}
 FROM @lanes AS l
 LEFT JOIN ${names.inboxLanes} AS n ON n.[LaneDigest] = l.[LaneDigest]

@@ -1,8 +1,10 @@
 import { defaults } from '../../../core/defaults.ts';
+import type { Owner } from '../../../core/owners.ts';
 import type { OutboxLanes } from '../../../outbox/store/on-engine.ts';
 import { laneSurvey } from '../../../outbox/store/rows.ts';
 import type { Database } from '../driver/database.ts';
 import { committed, looking, seek, taking, writing } from '../hints.ts';
+import { ownerValues, recordOwner } from '../lane-owners.ts';
 import type { Names } from '../names.ts';
 import { addSql, insertRows } from '../producer.ts';
 import {
@@ -142,13 +144,14 @@ function releaseSql(names: Names): string {
 }
 
 /**
- * `@p1` destinations, `@p2` milliseconds. It writes at most once every ten seconds, and adds those ten to the time served.
- * Each statement locks one row and commits, so two relays can't deadlock.
+ * `@p1` destinations, `@p2` milliseconds, then the owner. It writes at most once every ten seconds, and adds those ten to
+ * the time served. Each statement locks one row and commits, so two relays can't deadlock.
  */
 function recordCycleSql(names: Names): string {
   const serve = `${insertMissing(names.lanes, { Destination: '@lane' })}
   UPDATE l SET [ServedUntilUtc] = DATEADD(second, 10, @until) FROM ${names.lanes} AS l ${writing}
-  WHERE l.[Destination] = @lane AND ISNULL(l.[ServedUntilUtc], @until) <= @until;`;
+  WHERE l.[Destination] = @lane AND ISNULL(l.[ServedUntilUtc], @until) <= @until;${recordOwner(names.lanes, 'l.[Destination] = @lane', 3)}
+  SELECT @lane AS [lane], l.[Owners] AS [owners] FROM ${names.lanes} AS l ${committed} WHERE l.[Destination] = @lane;`;
   return `
 DECLARE @until DATETIMEOFFSET = ${later('@p2')};${eachDestination(serve)}${workerCycleSql(names, "N'outbox-relay'")}`;
 }
@@ -181,8 +184,10 @@ export function outboxLanes(database: Database, names: Names): OutboxLanes {
       await database.query(releaseSql(names), leaseValues(lease));
     },
 
-    async recordCycle(destinations, servedSeconds) {
-      await database.query(recordCycleSql(names), [JSON.stringify(destinations), servedSeconds * 1000]);
+    async recordCycle(destinations, servedSeconds, owner?: Owner) {
+      const values = [JSON.stringify(destinations), servedSeconds * 1000, ...ownerValues(owner)];
+      const { sets } = await database.query(recordCycleSql(names), values);
+      owner?.meet(sets.flat());
     },
   };
 }

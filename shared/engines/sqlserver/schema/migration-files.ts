@@ -9,6 +9,7 @@ export const migrationFiles = [
   '0007_routine_locks.sql',
   '0008_replay_erase.sql',
   '0009_implicit_transactions.sql',
+  '0010_owners.sql',
 ] as const;
 
 /** The schema version that this build works with. */

@@ -42,6 +42,7 @@ it('finds nothing wrong with a healthy installation', async () => {
     'schema',
     'search-path',
     'sequence',
+    'shared-tables',
     'stranded-key',
     'table',
     'unnumbered',

@@ -253,14 +253,30 @@ SELECT o.id, o.destination, (CASE WHEN o.partition_key IS NULL THEN uuid_hash_ex
 
 -- outbox: record a cycle | prepared | settings restored before it runs
 WITH served AS (
-  INSERT INTO "public"."outbox_lanes" AS n (destination, served_until_utc)
-  SELECT d.name, now() + make_interval(secs => $2::float8) + interval '10 seconds' FROM unnest($1::text[]) AS d(name)
-  WHERE NOT EXISTS (SELECT FROM "public"."outbox_lanes" WHERE destination = d.name AND served_until_utc > now() + make_interval(secs => $2::float8)) ORDER BY d.name
-  ON CONFLICT (destination) DO UPDATE SET served_until_utc = greatest(n.served_until_utc, excluded.served_until_utc)
+  INSERT INTO "public"."outbox_lanes" AS n (destination, served_until_utc, owners)
+  SELECT d.name, now() + make_interval(secs => $2::float8) + interval '10 seconds', CASE WHEN $3::jsonb IS NOT NULL THEN pg_catalog.jsonb_build_array(pg_catalog.jsonb_build_object(
+    'deployment', $3::jsonb, 'since', (extract(epoch FROM now()) * 1000)::bigint, 'seen', (extract(epoch FROM now()) * 1000)::bigint, 'until', (extract(epoch FROM now()) * 1000)::bigint + $4::bigint)) END
+  FROM unnest($1::text[]) AS d(name)
+  WHERE NOT EXISTS (SELECT FROM "public"."outbox_lanes" WHERE destination = d.name AND served_until_utc > now() + make_interval(secs => $2::float8) AND ($3::jsonb IS NULL OR EXISTS (
+    SELECT FROM jsonb_to_recordset(owners) AS r (deployment jsonb, since bigint, seen bigint, until bigint) WHERE r.deployment = $3::jsonb AND r.seen > (extract(epoch FROM now()) * 1000)::bigint - 10000)))
+  ORDER BY d.name
+  ON CONFLICT (destination) DO UPDATE SET served_until_utc = greatest(n.served_until_utc, excluded.served_until_utc),
+    owners = CASE WHEN ($3::jsonb IS NULL OR EXISTS (
+    SELECT FROM jsonb_to_recordset(n.owners) AS r (deployment jsonb, since bigint, seen bigint, until bigint) WHERE r.deployment = $3::jsonb AND r.seen > (extract(epoch FROM now()) * 1000)::bigint - 10000)) THEN n.owners ELSE (
+    SELECT pg_catalog.jsonb_agg(kept)
+    FROM (SELECT max(r.since) AS since, max(r.seen) AS seen FROM jsonb_to_recordset(n.owners) AS r (deployment jsonb, since bigint, seen bigint, until bigint) WHERE r.deployment = $3::jsonb) AS previous
+    CROSS JOIN LATERAL (
+      SELECT r.* FROM jsonb_to_recordset(n.owners) AS r (deployment jsonb, since bigint, seen bigint, until bigint) WHERE r.deployment <> $3::jsonb AND r.until >= coalesce(previous.seen, 0)
+      UNION ALL SELECT $3::jsonb, coalesce(previous.since, (extract(epoch FROM now()) * 1000)::bigint), (extract(epoch FROM now()) * 1000)::bigint, (extract(epoch FROM now()) * 1000)::bigint + $4::bigint
+    ) AS kept
+  ) END
+), cycle AS (
+  INSERT INTO "public"."relaybox_workers" (worker, last_cycle_at_utc) SELECT 'outbox-relay', now()
+  WHERE NOT EXISTS (SELECT FROM "public"."relaybox_workers" WHERE worker = 'outbox-relay' AND last_cycle_at_utc > now() - interval '10 seconds')
+  ON CONFLICT (worker) DO UPDATE SET last_cycle_at_utc = excluded.last_cycle_at_utc
 )
-INSERT INTO "public"."relaybox_workers" (worker, last_cycle_at_utc) SELECT 'outbox-relay', now()
-WHERE NOT EXISTS (SELECT FROM "public"."relaybox_workers" WHERE worker = 'outbox-relay' AND last_cycle_at_utc > now() - interval '10 seconds')
-ON CONFLICT (worker) DO UPDATE SET last_cycle_at_utc = excluded.last_cycle_at_utc;
+SELECT destination AS lane, owners::text FROM "public"."outbox_lanes"
+WHERE destination = ANY ($1::text[]) AND EXISTS (SELECT FROM jsonb_to_recordset(owners) AS r (deployment jsonb, since bigint, seen bigint, until bigint) WHERE r.deployment <> $3::jsonb);
 
 -- outbox: read | prepared
 WITH batch AS MATERIALIZED (
@@ -738,12 +754,22 @@ DELETE FROM "public"."inbox_keys" WHERE ctid = ANY (ARRAY(
 COMMIT;
 
 -- inbox: claim | settings restored before it runs
-INSERT INTO "public"."inbox_lanes" AS l (consumer, message_type, last_claim_at_utc, blocks_keys, blocks_keys_since_utc)
-VALUES ($1, $2, now(), $3, now())
+INSERT INTO "public"."inbox_lanes" AS l (consumer, message_type, last_claim_at_utc, blocks_keys, blocks_keys_since_utc, owners)
+VALUES ($1, $2, now(), $3, now(), CASE WHEN $5::jsonb IS NOT NULL THEN pg_catalog.jsonb_build_array(pg_catalog.jsonb_build_object(
+    'deployment', $5::jsonb, 'since', (extract(epoch FROM now()) * 1000)::bigint, 'seen', (extract(epoch FROM now()) * 1000)::bigint, 'until', (extract(epoch FROM now()) * 1000)::bigint + $6::bigint)) END)
 ON CONFLICT (consumer, message_type) DO UPDATE SET last_claim_at_utc = now(), blocks_keys = $3,
   blocks_keys_since_utc = CASE WHEN l.blocks_keys = $3 THEN l.blocks_keys_since_utc ELSE now() END,
-  start_log = CASE WHEN $4::boolean THEN l.start_log END
-RETURNING blocks_keys_since_utc > now() - interval '1 hour' AS changed;
+  start_log = CASE WHEN $4::boolean THEN l.start_log END,
+  owners = CASE WHEN ($5::jsonb IS NULL OR EXISTS (
+    SELECT FROM jsonb_to_recordset(l.owners) AS r (deployment jsonb, since bigint, seen bigint, until bigint) WHERE r.deployment = $5::jsonb AND r.seen > (extract(epoch FROM now()) * 1000)::bigint - 10000)) THEN l.owners ELSE (
+    SELECT pg_catalog.jsonb_agg(kept)
+    FROM (SELECT max(r.since) AS since, max(r.seen) AS seen FROM jsonb_to_recordset(l.owners) AS r (deployment jsonb, since bigint, seen bigint, until bigint) WHERE r.deployment = $5::jsonb) AS previous
+    CROSS JOIN LATERAL (
+      SELECT r.* FROM jsonb_to_recordset(l.owners) AS r (deployment jsonb, since bigint, seen bigint, until bigint) WHERE r.deployment <> $5::jsonb AND r.until >= coalesce(previous.seen, 0)
+      UNION ALL SELECT $5::jsonb, coalesce(previous.since, (extract(epoch FROM now()) * 1000)::bigint), (extract(epoch FROM now()) * 1000)::bigint, (extract(epoch FROM now()) * 1000)::bigint + $6::bigint
+    ) AS kept
+  ) END
+RETURNING blocks_keys_since_utc > now() - interval '1 hour' AS changed, message_type AS lane, owners::text;
 
 -- inbox: claim
 SELECT id FROM "public"."inbox_messages"
@@ -1290,12 +1316,23 @@ CROSS JOIN (
 ) AS p;
 
 -- inbox: survey | prepared | settings restored before it runs
-INSERT INTO "public"."inbox_lanes" AS l (consumer, message_type, last_claim_at_utc, blocks_keys, blocks_keys_since_utc)
-SELECT $1::text, name, now(), name = ANY ($3::text[]), now() FROM unnest($2::text[]) AS t (name)
+INSERT INTO "public"."inbox_lanes" AS l (consumer, message_type, last_claim_at_utc, blocks_keys, blocks_keys_since_utc, owners)
+SELECT $1::text, name, now(), name = ANY ($3::text[]), now(), CASE WHEN $5::jsonb IS NOT NULL THEN pg_catalog.jsonb_build_array(pg_catalog.jsonb_build_object(
+    'deployment', $5::jsonb, 'since', (extract(epoch FROM now()) * 1000)::bigint, 'seen', (extract(epoch FROM now()) * 1000)::bigint, 'until', (extract(epoch FROM now()) * 1000)::bigint + $6::bigint)) END
+FROM unnest($2::text[]) AS t (name)
 ON CONFLICT (consumer, message_type) DO UPDATE SET last_claim_at_utc = now(), blocks_keys = EXCLUDED.blocks_keys,
   blocks_keys_since_utc = CASE WHEN l.blocks_keys = EXCLUDED.blocks_keys THEN l.blocks_keys_since_utc ELSE now() END,
-  start_log = CASE WHEN l.message_type::text = ANY ($4::text[]) THEN l.start_log END
-RETURNING message_type, start_log, blocks_keys_since_utc > now() - interval '1 hour' AND (
+  start_log = CASE WHEN l.message_type::text = ANY ($4::text[]) THEN l.start_log END,
+  owners = CASE WHEN ($5::jsonb IS NULL OR EXISTS (
+    SELECT FROM jsonb_to_recordset(l.owners) AS r (deployment jsonb, since bigint, seen bigint, until bigint) WHERE r.deployment = $5::jsonb AND r.seen > (extract(epoch FROM now()) * 1000)::bigint - 10000)) THEN l.owners ELSE (
+    SELECT pg_catalog.jsonb_agg(kept)
+    FROM (SELECT max(r.since) AS since, max(r.seen) AS seen FROM jsonb_to_recordset(l.owners) AS r (deployment jsonb, since bigint, seen bigint, until bigint) WHERE r.deployment = $5::jsonb) AS previous
+    CROSS JOIN LATERAL (
+      SELECT r.* FROM jsonb_to_recordset(l.owners) AS r (deployment jsonb, since bigint, seen bigint, until bigint) WHERE r.deployment <> $5::jsonb AND r.until >= coalesce(previous.seen, 0)
+      UNION ALL SELECT $5::jsonb, coalesce(previous.since, (extract(epoch FROM now()) * 1000)::bigint), (extract(epoch FROM now()) * 1000)::bigint, (extract(epoch FROM now()) * 1000)::bigint + $6::bigint
+    ) AS kept
+  ) END
+RETURNING message_type, message_type AS lane, owners::text, start_log, blocks_keys_since_utc > now() - interval '1 hour' AND (
   SELECT true FROM "public"."inbox_messages"
 WHERE consumer::text = $1::text AND message_type::text = l.message_type::text AND processed_at_utc IS NOT NULL AND last_error IS NOT NULL AND state = 3 AND partition_key IS NOT NULL AND blocks_key BETWEEN (NOT l.blocks_keys) AND (NOT l.blocks_keys) ORDER BY blocks_key, id LIMIT 1
 ) AS other_policy;
@@ -1384,7 +1421,8 @@ SELECT l.destination, r.free AS ready_due, r.busy AS ready_busy, c.free AS come_
   CASE WHEN isfinite(a.since) THEN floor(greatest(0, extract(epoch FROM now() - a.since)))::float8 END AS oldest_due_seconds, coalesce(n.served_until_utc > now(), false) AS served,
   n.failures, n.last_error, coalesce((n.paused_at_utc IS NOT NULL AND (n.paused_until_utc IS NULL OR n.paused_until_utc > now())), false) AS paused,
   CASE WHEN isfinite(n.unavailable_since_utc) THEN to_char(n.unavailable_since_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.unavailable_since_utc::text END AS unavailable_since, CASE WHEN isfinite(n.unavailable_until_utc) THEN to_char(n.unavailable_until_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.unavailable_until_utc::text END AS unavailable_until,
-  n.paused_by, n.paused_reason, CASE WHEN isfinite(n.paused_at_utc) THEN to_char(n.paused_at_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.paused_at_utc::text END AS paused_at, CASE WHEN isfinite(n.paused_until_utc) THEN to_char(n.paused_until_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.paused_until_utc::text END AS paused_until
+  n.paused_by, n.paused_reason, CASE WHEN isfinite(n.paused_at_utc) THEN to_char(n.paused_at_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.paused_at_utc::text END AS paused_at, CASE WHEN isfinite(n.paused_until_utc) THEN to_char(n.paused_until_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.paused_until_utc::text END AS paused_until,
+  pg_catalog.to_jsonb(n) ->> 'owners' AS owners, (extract(epoch FROM clock_timestamp()) * 1000)::float8 AS now_ms
 FROM unnest($1::text[]) AS l(destination)
 LEFT JOIN "public"."outbox_lanes" AS n ON n.destination = l.destination
 CROSS JOIN LATERAL (
@@ -1589,10 +1627,11 @@ SELECT l.consumer, l.message_type, r.free AS ready_due, r.busy AS ready_busy, c.
   CASE WHEN isfinite(least(a1.since, a2.since, a3.since, a4.since, a5.since)) THEN floor(greatest(0, extract(epoch FROM now() - least(a1.since, a2.since, a3.since, a4.since, a5.since))))::float8 END AS oldest_due_seconds,
   floor(extract(epoch FROM now() - n.last_claim_at_utc))::float8 AS last_claim_seconds, f.on_failed_missed,
   CASE WHEN n.throttled_until_utc > now() THEN CASE WHEN isfinite(n.throttled_until_utc) THEN to_char(n.throttled_until_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.throttled_until_utc::text END END AS throttled_until, n.throttled_reason,
-  n.start_log, (extract(epoch FROM clock_timestamp()) * 1000)::float8 AS now_ms,
+  n.start_log,
   n.failures, n.last_error, coalesce((n.paused_at_utc IS NOT NULL AND (n.paused_until_utc IS NULL OR n.paused_until_utc > now())), false) AS paused,
   CASE WHEN isfinite(n.unavailable_since_utc) THEN to_char(n.unavailable_since_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.unavailable_since_utc::text END AS unavailable_since, CASE WHEN isfinite(n.unavailable_until_utc) THEN to_char(n.unavailable_until_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.unavailable_until_utc::text END AS unavailable_until,
-  n.paused_by, n.paused_reason, CASE WHEN isfinite(n.paused_at_utc) THEN to_char(n.paused_at_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.paused_at_utc::text END AS paused_at, CASE WHEN isfinite(n.paused_until_utc) THEN to_char(n.paused_until_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.paused_until_utc::text END AS paused_until
+  n.paused_by, n.paused_reason, CASE WHEN isfinite(n.paused_at_utc) THEN to_char(n.paused_at_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.paused_at_utc::text END AS paused_at, CASE WHEN isfinite(n.paused_until_utc) THEN to_char(n.paused_until_utc AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ELSE n.paused_until_utc::text END AS paused_until,
+  pg_catalog.to_jsonb(n) ->> 'owners' AS owners, (extract(epoch FROM clock_timestamp()) * 1000)::float8 AS now_ms
 FROM unnest($1::text[], $2::text[]) AS l(consumer, message_type)
 LEFT JOIN "public"."inbox_lanes" AS n ON n.consumer = l.consumer AND n.message_type = l.message_type
 CROSS JOIN LATERAL (

@@ -1,0 +1,47 @@
+import {
+  type DeploymentName,
+  isSameDeployment,
+  OVERLAP_MS,
+  type Owner,
+  ownersIn,
+} from '../../core/owners.ts';
+import { storable } from '../../core/text.ts';
+import type { DriverRow } from '../../core/values.ts';
+import { sharingWarning } from '../../operations/sharing/wording.ts';
+import type { Settings } from '../settings/environment.ts';
+import type { Invocation } from './invocation.ts';
+
+const DEFAULT_SWEEP_SECONDS = 60;
+
+/** The deployments of this process that have warned. There is one, except in tests. */
+const warned = new Set<string>();
+
+/** What a worker records on its lanes. A test that uses `relaybox/testing` is no deployment, so it records nothing. */
+export function ownerOf(settings: Settings, { onHost, harness, telemetry }: Invocation): Owner | undefined {
+  if (harness) return undefined;
+  const own: DeploymentName = {
+    source: settings.source ? storable(settings.source) : null,
+    serviceName: settings.serviceName ? storable(settings.serviceName) : null,
+    host: onHost,
+    accepted: settings.sharesTables === true,
+  };
+  const deployment = JSON.stringify(own);
+
+  function meet({ lane, owners }: DriverRow): void {
+    if (own.accepted || warned.has(deployment)) return;
+    const found = ownersIn(owners).map((record) => record.deployment);
+    const other = found.find((each) => !isSameDeployment(each, own));
+    if (other === undefined || found.some(({ accepted }) => accepted)) return;
+    warned.add(deployment);
+    telemetry.logger.warn(sharingWarning(own, other), { lane });
+  }
+
+  return {
+    deployment,
+    // An idle worker writes only at its sweeps, and one sweep may be lost.
+    lapseMs: OVERLAP_MS + 2 * (settings.relay.sweepSeconds ?? DEFAULT_SWEEP_SECONDS) * 1000,
+    meet(rows) {
+      for (const row of rows) meet(row);
+    },
+  };
+}

@@ -1,0 +1,40 @@
+import { isSameDeployment, OVERLAP_MS, type OwnerRecord, ownersIn } from '../../core/owners.ts';
+import type { Found } from '../findings.ts';
+import type { Sharing, StatusResponse } from '../responses.ts';
+import type { Row } from '../rows.ts';
+import { sharingNotes } from './wording.ts';
+
+/** Reads a lane's `owners` and `now_ms`. Undefined if it has one deployment, or is shared on purpose. */
+export function sharingOf(row: Row): Sharing | undefined {
+  const records = ownersIn(row.textOrNull('owners'));
+  if (records.some(({ deployment }) => deployment.accepted)) return undefined;
+  const rivalsOf = (one: OwnerRecord): OwnerRecord[] =>
+    records.filter(({ deployment }) => !isSameDeployment(deployment, one.deployment));
+  const involved = records.filter((one) => rivalsOf(one).length > 0).sort((a, b) => a.since - b.since);
+  if (involved.length === 0) return undefined;
+  const nowMs = row.number('now_ms');
+  return {
+    overlap: involved.some((one) => rivalsOf(one).some((rival) => overlap(one, rival, nowMs))),
+    deployments: involved.map(({ deployment: { source, serviceName, host }, since, seen }) => ({
+      source,
+      serviceName,
+      host,
+      since: new Date(since).toISOString(),
+      lastSeenSeconds: Math.max(0, Math.floor((nowMs - seen) / 1000)),
+    })),
+  };
+}
+
+function overlap(a: OwnerRecord, b: OwnerRecord, nowMs: number): boolean {
+  const bothRun = Math.min(a.until, b.until) >= nowMs;
+  return bothRun && Math.min(a.seen, b.seen) >= Math.max(a.since, b.since) + OVERLAP_MS;
+}
+
+/** The doctor's findings. Only an overlap is a problem: until then, it may be a rename or a restore. */
+export function ofSharedTables({ lanes }: StatusResponse): readonly Found[] {
+  return sharingNotes(lanes).map(({ overlap, what, todo }) => ({
+    severity: overlap ? 'problem' : 'ok',
+    what,
+    todo,
+  }));
+}
