@@ -13,6 +13,7 @@ import { POLL } from '../lambda/runtime/wake-event.ts';
 import { readSettings } from '../lambda/settings/environment.ts';
 import { checkOptions } from '../lambda/settings/options.ts';
 import { type Host, type HostOptions, hostRules, startHost } from './host.ts';
+import { watchLanes } from './served-lanes.ts';
 import type { Task } from './worker.ts';
 
 /** The options of `createRelay`, and those of a host. */
@@ -102,11 +103,16 @@ export function startHandlers(options: HandlersHostOptions): Promise<Host> {
 export async function startHandlersIn(quiet: Quiet, options: HandlersHostOptions): Promise<Host> {
   checkOptions('startHandlers', options, { ...hostRules, handlers }, ['handlers']);
   const tasks = Object.entries(options.handlers).map(([name, handler]): Task => {
-    const [task, seat] = [polling(`handler ${name}`, handler), new Seat(quiet)];
+    const { serves, end } = watchLanes({ name, handler });
+    const task = polling(`handler ${name}`, (event, context) => handler(event, { ...context, serves }));
+    const seat = new Seat(quiet);
     return {
       ...task,
       run: (turn) => seat.take(() => task.run(turn), turn.signal),
-      end: () => seat.leaveLine(),
+      end() {
+        seat.leaveLine();
+        end();
+      },
     };
   });
   return await startHost(tasks, options);
