@@ -31,6 +31,19 @@ async function withLegacyTables(): Promise<Names> {
   return names;
 }
 
+test('a hand-made outbox is refused before any change, and another name then works', async () => {
+  const names = fresh();
+  await db.batches(
+    `CREATE SCHEMA ${names.schema}`,
+    `CREATE TABLE ${names.outbox} ([Id] BIGINT PRIMARY KEY, [Topic] NVARCHAR(200) NOT NULL)`,
+  );
+  const before = await shape(names);
+  await expect(migrate(db.database, names)).rejects.toThrow(/cannot use it.*Destination.*tables\.schema/);
+  expect(await shape(names)).toEqual(before);
+  const renamed = sqlServerNames({ schema: names.plain.schema, outboxTable: 'RelayboxOutbox' });
+  expect((await migrate(db.database, renamed)).applied).not.toEqual([]);
+});
+
 /** Everything about a schema that a migration makes: columns with their types, indexes with their columns, sequences. */
 async function shape(names: Names): Promise<unknown> {
   const inSchema = 'o.[schema_id] = SCHEMA_ID(@p1)';

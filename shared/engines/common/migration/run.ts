@@ -3,6 +3,7 @@ import { errorText } from '../../../core/error-text.ts';
 import { DatabaseUnavailable, SchemaError } from '../../../core/errors.ts';
 import { timeLimit } from '../../../core/time-limit.ts';
 import type { Drift } from './drift.ts';
+import { type ForeignTable, refuseForeignTables } from './foreign-table.ts';
 import { inFirstFormat, NewerSchema, type PlainNames } from './record.ts';
 import { type Step, stepKey } from './steps.ts';
 
@@ -46,8 +47,12 @@ export interface Migration {
   readonly lockHint: string;
   /** Takes the schema's migration lock for the session. Returns false if another migration kept it all that time. */
   lock(waitSeconds: number): Promise<boolean>;
+  /** Checks the database and the owners of what exists. It creates no table. */
+  prepare?(): Promise<void>;
+  /** The existing tables that have one of Relaybox's names. */
+  foreignTables(): Promise<readonly ForeignTable[]>;
   /** Creates the schema and the version table if they are missing. */
-  prepare(): Promise<void>;
+  createRecord(): Promise<void>;
   /** The names of the .NET package's unique indexes on the inbox. */
   legacyIndexes(): Promise<readonly string[]>;
   dropLegacyIndex(name: string): Promise<void>;
@@ -80,6 +85,8 @@ export async function runMigration(migration: Migration, options: MigrateOptions
   const keepLegacy = legacy.length > 0 && !options.replaceLegacyIdentity;
   const done = await readRecord(migration, options);
   if (done === undefined) return { applied: [], pending: [], legacyIdentity: legacy.length > 0 };
+  // The first step would alter such a table, and its record would tie the schema to that table's name.
+  if (done.size === 0) refuseForeignTables(await migration.foreignTables());
   const steps = migration.steps.filter(
     (step) => !done.has(stepKey(step)) && !(step.unlessLegacyIdentity && keepLegacy),
   );
@@ -93,6 +100,7 @@ export async function runMigration(migration: Migration, options: MigrateOptions
     return { applied: [], pending, legacyIdentity: legacy.length > 0 };
   }
 
+  await migration.createRecord();
   const applied: string[] = [];
   const apply = async (name: string, work: () => Promise<void>): Promise<void> => {
     if (applied.length === 0) refuseHuge(await migration.rows(), options);
@@ -136,7 +144,7 @@ async function lockAndPrepare(
   migration: Migration,
   { waitSeconds = DEFAULT_WAIT_SECONDS }: MigrateOptions,
 ): Promise<void> {
-  if (await migration.lock(waitSeconds)) return await migration.prepare();
+  if (await migration.lock(waitSeconds)) return await migration.prepare?.();
   throw new SchemaError(
     `Timed out after ${waitSeconds} s waiting for another migration of the schema "${migration.plain.schema}" to finish. Give that migration more time, or end its session (see ${migration.lockHint}).`,
   );

@@ -3,6 +3,7 @@ import { errorText } from '../../../core/error-text.ts';
 import { SchemaError } from '../../../core/errors.ts';
 import { clampMs, timeLimit } from '../../../core/time-limit.ts';
 import type { Drift } from '../../common/migration/drift.ts';
+import type { ForeignTable } from '../../common/migration/foreign-table.ts';
 import { type PlainNames, recordedSteps } from '../../common/migration/record.ts';
 import {
   DEFAULT_WAIT_SECONDS,
@@ -19,6 +20,7 @@ import type { Names } from '../names.ts';
 import { checkOwners, legacyIndexesSql, refuseEncoding, refusePartitioned } from './check.ts';
 import { schemaDrift } from './drift.ts';
 import { expectedSchema } from './expected-schema.ts';
+import { foreignTables } from './foreign-tables.ts';
 import { type BuildSession, buildIndex, dropIndex } from './index-build.ts';
 import { MigrationLock, type MigrationSource } from './lock.ts';
 import { schemaVersion } from './migration-files.ts';
@@ -100,9 +102,17 @@ class PostgresMigration implements Migration, BuildSession {
     const names = this.#names;
     refuseEncoding(await this.#value("current_setting('server_encoding')"));
     this.#actAsOwner = await actAsOwnerSql(this, names);
+    await this.#checkOwners();
+  }
+
+  foreignTables(): Promise<ForeignTable[]> {
+    return foreignTables(this, this.#names);
+  }
+
+  async createRecord(): Promise<void> {
+    const names = this.#names;
     if (!(await this.#value('to_regnamespace($1)', names.schema)))
       await this.inTransaction(`CREATE SCHEMA ${names.schema}`);
-    await this.#checkOwners();
     await this.inTransaction(versionTableSql(names));
   }
 

@@ -11,6 +11,7 @@ import { type Names, quoted } from '../names.ts';
 import { throwWithAdvice } from '../plan-hints.ts';
 import { refuseLevel, sequenceDrift } from './check.ts';
 import { schemaDrift } from './drift.ts';
+import { foreignTables } from './foreign-tables.ts';
 import { legacyIdentity } from './legacy-identity.ts';
 import { schemaVersion } from './migration-files.ts';
 import { sessionOptions, stepBatch } from './migration-sql.ts';
@@ -57,7 +58,8 @@ function migrationOver(client: SqlServerClient, names: Names, online: string): M
     schemaVersion,
     lockHint: 'sys.dm_tran_locks, resource_type APPLICATION',
     lock: (waitSeconds) => lock(client, names, waitSeconds),
-    prepare: () => client.batch(foundationSql(names)),
+    foreignTables: () => foreignTables(client, names),
+    createRecord: () => client.batch(foundationSql(names)),
 
     async legacyIndexes() {
       const { rows } = await client.query(legacyIdentity, [names.inbox]);
