@@ -43,7 +43,7 @@ export async function withTargetOf<T>(
     return await withFunction(options.function ?? '', (invoke) =>
       through((request) => invoke(request).catch(adviseUpgrade)),
     );
-  const found = await foundSchema(options);
+  const found = options.schema ?? (await foundSchema(options));
   const direct = ({ operations }: Admin) =>
     through(async (request) => {
       const answer = await operate(operations, request, { logger });

@@ -3,6 +3,7 @@ import { defined } from '../../shared/core/input.ts';
 import { type WorkerKind, workers } from '../../shared/engines/common/grants.ts';
 import type { Cli } from '../command.ts';
 import type { TargetOptions } from '../options.ts';
+import { withoutSchema } from '../schema.ts';
 import { engineOf, foundSchema, tablesOf } from '../target.ts';
 
 interface GrantsOptions extends TargetOptions {
@@ -35,7 +36,7 @@ async function grants(options: GrantsOptions) {
   const login = options.to ?? `relaybox_${options.for}`;
   // The statements must print even if the URL is unusable, or names only the dialect.
   const searches = options.url !== undefined && engine === (await engineOf({ url: options.url }));
-  const schema = searches ? await foundSchema(options).catch(() => undefined) : undefined;
+  const schema = searches ? await foundSchema(options).catch(withoutSchema) : undefined;
   const statements = engine.grantsSql({ ...tablesOf(options), ...defined({ schema }) }, options.for, login);
   const note = `-- To detect other users' long-running transactions, this login also needs ${STATISTICS[engine.name]}.`;
   const sql = [...statements, ...(options.for === 'maintain' ? [note] : [])].join('\n');

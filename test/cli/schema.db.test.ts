@@ -32,13 +32,37 @@ test('commands find the only schema that has Relaybox, and migrate does not sear
   expect(await run('status')).toMatchObject({ code: 0, stderr: expect.stringContaining(`Using ${usual}.`) });
 }, 120_000);
 
-test('a command does not choose among several schemas', async () => {
+test('a command stops if it would have to choose among several schemas', async () => {
   const run = await emptyDatabase();
   await run('migrate --schema one');
   await run('migrate --schema two');
-  const { code, stderr } = await run('status');
-  expect(code).toBe(1);
-  expect(stderr).toContain('installed in the schemas one, two. Choose one with --schema.');
+  const choose = 'installed in the schemas one, two. Choose one with --schema.';
+  for (const command of ['status', 'doctor', 'health']) {
+    const { code, stdout, stderr } = await run(command);
+    expect({ code, stdout }).toEqual({ code: 1, stdout: '' });
+    expect(stderr).toContain(choose);
+    expect(stderr).not.toContain('migrate');
+  }
+  expect((await run('status --json')).json()).toMatchObject({ error: { code: 'RELAYBOX_SCHEMA' } });
+  expect(await run('grants --for relay')).toMatchObject({ code: 0, stderr: expect.stringContaining(choose) });
+}, 120_000);
+
+test('migrate does not warn of a schema that was named', async () => {
+  const run = await emptyDatabase();
+  await run('migrate --schema orders');
+  for (const line of [
+    'migrate --check --schema billing',
+    'migrate --schema billing',
+    `migrate --schema ${usual}`,
+  ])
+    expect((await run(line)).stderr).not.toContain('Warning');
+}, 120_000);
+
+test('advice to migrate keeps the schema that the command named', async () => {
+  const run = await emptyDatabase();
+  await run('migrate --schema orders');
+  const { stderr } = await run('doctor --schema orders --outbox-table absent');
+  expect(stderr).toContain('--schema orders');
 }, 120_000);
 
 test('migrate lists its steps once, and announces only slow ones besides', async () => {

@@ -26,6 +26,8 @@ export interface AdminEngine {
 export interface Admin {
   /** The schema that it works on, without quotes. */
   readonly schema: string;
+  /** No schema was named, so `schema` is the engine's default. */
+  readonly schemaByDefault: boolean;
   readonly operations: Operations;
   readonly maintenance: MaintenanceStore;
   migrate(options: MigrateOptions): Promise<MigrationReport>;
@@ -70,7 +72,7 @@ export async function migrateOrCheck(admin: Admin, options: MigrateOptions): Pro
   const exposure = await admin.exposure().catch(() => []);
   const warnings = [
     ...upgrade,
-    ...secondInstallation(admin.schema, before, options),
+    ...(admin.schemaByDefault ? secondInstallation(admin.schema, before, options) : []),
     ...exposure.map(({ what, todo }) => `${what} ${todo}`),
   ];
   return { ...report, missing, ...(warnings.length > 0 && { warnings }) };
@@ -86,10 +88,11 @@ async function missingIn(admin: Admin): Promise<string[]> {
   }
 }
 
+/** A forgotten `--schema`. A schema that was named is meant: each service should have its own. */
 function secondInstallation(schema: string, before: readonly string[], { dryRun }: MigrateOptions): string[] {
   if (before[0] === undefined || before.includes(schema)) return [];
   const undo = dryRun ? '' : `drop Relaybox's new tables in ${schema}, and `;
   return [
-    `Relaybox is already installed in the schema ${before.join(', ')}. This migration ${dryRun ? 'would make' : 'made'} a second installation in ${schema}, which shares no messages with it. If you meant the existing one, ${undo}pass --schema ${shellQuote(before[0])} or set tables.schema in your stack.`,
+    `Relaybox is already installed in the schema ${before.join(', ')}. This migration named no schema, so it ${dryRun ? 'would make' : 'made'} a second installation in ${schema}, which shares no messages with it. That is right for another service. If you meant an existing one, ${undo}pass --schema ${before.map(shellQuote).join(' or --schema ')}, or set tables.schema in your stack.`,
   ];
 }

@@ -22,6 +22,7 @@ export const postgresAdmin: AdminEngine = {
     return {
       ...postgresOperations({ source, tables, leases: postgresOutboxStore(source, names) }),
       schema: names.plain.schema,
+      schemaByDefault: tables.schema === undefined,
       installations: () => installations(source),
       exposure: () => exposure(shielded(source), names),
       migrate: (request) => migrate(source, names, request),

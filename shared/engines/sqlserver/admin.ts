@@ -20,6 +20,7 @@ export const sqlServerAdmin: AdminEngine = {
     return {
       ...sqlServerOperations({ source, tables, leases: sqlServerOutboxStore(source, names) }),
       schema: names.plain.schema,
+      schemaByDefault: tables.schema === undefined,
       installations: () => installations(source),
       exposure: () => exposure(source, names),
       migrate: (request) => migrate(source, names, request),
