@@ -38,7 +38,7 @@ export interface DatabaseOptions {
    * @default - estimated from the instance class or cluster capacity, else not known
    */
   readonly maxConnections?: number;
-  /** The maximum number of connections that other applications hold. @default 0 */
+  /** The maximum number of connections that others hold, apart from this app's Relaybox constructs. @default 0 */
   readonly otherConnections?: number;
   /** The VPC of the database. @default - the cluster's or instance's, unless it is imported */
   readonly vpc?: ec2.IVpc;
@@ -64,7 +64,10 @@ export interface DatabaseOptions {
 export interface SecretDatabaseOptions extends DatabaseOptions {
   /** The server's name, as in its certificate. */
   readonly hostname: string;
-  /** The database's security groups. Each gets a rule for the functions. @default - none */
+  /**
+   * The database's security groups. Each gets a rule for the functions.
+   * @default - the functions may connect to the port at any address, and the database must admit them
+   */
   readonly securityGroups?: ec2.ISecurityGroup[];
   /** Set to false only for a database without TLS on a private network. @default true */
   readonly tls?: boolean;
@@ -227,6 +230,11 @@ export class Database extends DatabaseMembers {
       ...(this.pausesAfterSeconds && PAUSING),
       ...defined({ ca: ca && withoutPrivateKey(ca), connectSeconds: connectTimeout?.toSeconds() }),
     };
+  }
+
+  /** @internal False for a hosted database, and for one that was imported without its groups. */
+  get hasSecurityGroups(): boolean {
+    return this.#source.connectables.some(({ connections }) => connections.securityGroups.length > 0);
   }
 
   /** @internal Where the functions connect. */

@@ -1,12 +1,14 @@
-import { Annotations } from 'aws-cdk-lib';
+import { Annotations, Token } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as lambda from 'aws-cdk-lib/aws-lambda';
 import type { Construct } from 'constructs';
 import { NetworkMembers } from '../deprecated/members.ts';
 import { locationOf } from '../facts/location.ts';
 import { reachesDatabase } from '../facts/network.ts';
-import { Templates } from '../facts/template.ts';
+import { letsOut } from '../facts/security-groups.ts';
+import { anyOf, Templates } from '../facts/template.ts';
 import type { Database } from './database.ts';
+import { unqualified } from './producer.ts';
 
 /** Where the functions run. */
 export interface Placement {
@@ -54,13 +56,14 @@ export class Network extends NetworkMembers {
       vpcSubnets: props.vpcSubnets ?? privateSubnets(vpc),
       securityGroups: this.securityGroups,
     };
-    for (const group of this.securityGroups) this.allowToDatabase(group);
+    if (!this.database.hasSecurityGroups && props.securityGroups === undefined) this.#openOutbound();
+    this.allowToDatabase(new ec2.Connections({ securityGroups: this.securityGroups }));
   }
 
   /** Lets a client reach the database's port. */
   allowToDatabase(client: ec2.IConnectable): void {
-    for (const port of new Set([this.database.port, this.database.migrationAddress.port]))
-      this.database.allowFrom(client, ec2.Port.tcp(port));
+    for (const port of this.#ports) this.database.allowFrom(client, ec2.Port.tcp(port));
+    if (!this.database.hasSecurityGroups) this.#warnIfClosed(client);
   }
 
   /** Lets your function reach the database, or warns if that cannot be done from here. */
@@ -71,7 +74,7 @@ export class Network extends NetworkMembers {
     // A function can join a capacity provider after this call.
     fn.node.addValidation({
       validate: () => {
-        const problem = obstacle(fn, vpc, this.database);
+        const problem = obstacle(unqualified(fn) ?? fn, vpc, this.database);
         if (problem)
           Annotations.of(fn).addWarningV2('relaybox:no-way-to-database', `${fn.node.path} ${problem}`);
         return [];
@@ -84,6 +87,46 @@ export class Network extends NetworkMembers {
     const group = new ec2.SecurityGroup(this, 'SecurityGroup', { vpc, description, allowAllOutbound: false });
     group.addEgressRule(ec2.Peer.anyIpv4(), ec2.Port.HTTPS, 'AWS services, through a VPC endpoint or NAT');
     return group;
+  }
+
+  get #ports(): number[] {
+    return [...new Set([this.database.port, this.database.migrationAddress.port])];
+  }
+
+  /** Without the database's group, a rule can name only the port: the server may be in another VPC, or hosted. */
+  #openOutbound(): void {
+    for (const group of this.securityGroups.filter(({ allowAllOutbound }) => !allowAllOutbound)) {
+      for (const [place, port] of this.#ports.entries()) {
+        // `Port.tcp` gives all tokens one name, and the CDK drops a second rule of the same name.
+        const range = { protocol: ec2.Protocol.TCP, fromPort: port, toPort: port };
+        const named = new ec2.Port({ ...range, stringRepresentation: 'migration port' });
+        const second = place > 0 && Token.isUnresolved(port);
+        group.addEgressRule(ec2.Peer.anyIpv4(), second ? named : ec2.Port.tcp(port), 'The database');
+      }
+    }
+    Annotations.of(this).addInfoV2(
+      'relaybox:database-admits',
+      `Relaybox was given no security group for ${this.database.id}, so it opened only the functions' side. Check that the database admits the functions' security group, or their NAT gateway's address. If you pass the database's \`securityGroups\`, Relaybox adds both rules.`,
+    );
+  }
+
+  /** Groups that the app passed may be closed on purpose, so they get a warning and no rule for every address. */
+  #warnIfClosed({ connections }: ec2.IConnectable): void {
+    const [group] = connections.securityGroups;
+    group?.node.addValidation({
+      validate: () => {
+        const templates = new Templates(group);
+        const answers = connections.securityGroups.map((each) =>
+          letsOut(templates.of(each), this.database.port),
+        );
+        if (anyOf(answers) !== false) return [];
+        Annotations.of(group).addWarningV2(
+          'relaybox:no-way-to-database',
+          `${group.node.path} lets no traffic out on the port of ${this.database.id}, and Relaybox was given no security group for that database. Pass the database's \`securityGroups\`, or add the outbound rule yourself. The database must also admit this group.`,
+        );
+        return [];
+      },
+    });
   }
 }
 

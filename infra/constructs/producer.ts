@@ -1,5 +1,5 @@
 import { Annotations } from 'aws-cdk-lib';
-import type * as lambda from 'aws-cdk-lib/aws-lambda';
+import * as lambda from 'aws-cdk-lib/aws-lambda';
 import { flatten } from '../facts/template.ts';
 import type { Login } from './database.ts';
 
@@ -14,6 +14,21 @@ export interface ProduceOptions {
 /** A function that was passed to `grantProduce`. */
 export interface Producer extends ProduceOptions {
   readonly function: lambda.IFunction;
+}
+
+/** The function behind an alias or a version, if this app defines it. */
+export function unqualified(fn: lambda.IFunction): lambda.Function | undefined {
+  if (!(fn instanceof lambda.QualifiedFunctionBase)) return undefined;
+  return fn.lambda instanceof lambda.Function ? fn.lambda : undefined;
+}
+
+/** Setting the variables on the function instead would publish a new version of it, or miss a pinned one. */
+export function warnOfQualifiedFunction(fn: lambda.IFunction, behind: lambda.Function): void {
+  Annotations.of(fn).addWarningV2(
+    // Earlier releases took an alias for an imported function, and an app may have acknowledged that.
+    'relaybox:imported-function',
+    `${fn.node.path} is an alias or a version, which has no environment variables or network of its own for Relaybox to set. Pass its function, ${behind.node.path}, to \`grantProduce\` instead. The versions that you publish from then on have the settings.`,
+  );
 }
 
 export function warnOfImportedFunction(fn: lambda.IFunction, environment: Record<string, string>): void {

@@ -31,8 +31,8 @@ test("a custom destination's port is open for the relay, once, and for no other 
   const parts = part();
   withPorts(parts, [9092, 9092, 5671]);
   expect(synthProblems(parts)).toBe('');
-  expect(openPorts(parts, 'RelayFunction')).toEqual([443, 9092, 5671]);
-  expect(openPorts(parts, 'MaintainFunction')).toEqual([443]);
+  expect(openPorts(parts, 'RelayFunction')).toEqual([443, 5432, 9092, 5671]);
+  expect(openPorts(parts, 'MaintainFunction')).toEqual([443, 5432]);
 });
 
 test('without a port, the relay gets no group of its own', () => {
@@ -48,7 +48,7 @@ test('each port that only the deployment knows gets its rule', () => {
     ['A', 'B'].map((id) => new CfnParameter(parts.stack, id, { type: 'Number' }).valueAsNumber),
   );
   expect(synthProblems(parts)).toBe('');
-  expect(openPorts(parts, 'RelayFunction')).toEqual([443, { Ref: 'A' }, { Ref: 'B' }]);
+  expect(openPorts(parts, 'RelayFunction')).toEqual([443, 5432, { Ref: 'A' }, { Ref: 'B' }]);
 });
 
 test.each([1, 5])('with %i groups of your own, the port is open within the limit of five', (count) => {
