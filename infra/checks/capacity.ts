@@ -1,5 +1,5 @@
 import { plural } from '../../shared/operations/format.ts';
-import type { DatabaseFacts, DeploymentFacts, FunctionFacts } from './facts.ts';
+import type { DatabaseFacts, DeploymentFacts, FunctionFacts, LoadFacts } from './facts.ts';
 import { fail, pass, type Result, sum, unknown, warning } from './finding.ts';
 
 /** Lambda's default account quota: how far a function without a limit can scale. */
@@ -18,6 +18,12 @@ interface Usage {
 
 /** Every instance of a function opens its own connections, so a burst can lock all clients out of the database. */
 export function checkConnections(facts: DeploymentFacts): Result[] {
+  const { usages, uncounted } = count(facts);
+  const alone = budget(facts.database, usages, uncounted.length > 0);
+  return [alone.answer === 'fail' ? alone : (sharedBudget(facts, usages) ?? alone), ...uncounted];
+}
+
+function count(facts: LoadFacts): { usages: Usage[]; uncounted: Result[] } {
   const usages: Usage[] = [];
   const uncounted: Result[] = [];
   for (const fn of facts.functions) {
@@ -42,26 +48,56 @@ export function checkConnections(facts: DeploymentFacts): Result[] {
     const shown = limited ? instances : `${ACCOUNT_CONCURRENCY} (no limit)`;
     usages.push({ fn, total, text: `${fn.id}: ${shown} × ${fn.connections} = ${total}` });
   }
-  return [budget(facts.database, usages, uncounted.length > 0), ...uncounted];
+  return { usages, uncounted };
+}
+
+const totalOf = (usages: readonly Usage[]): number => sum(usages.map(({ total }) => total));
+
+/** The budget of all constructs on the server, if it is a problem. Earlier releases passed such an app, so it only warns. */
+function sharedBudget(facts: DeploymentFacts, usages: readonly Usage[]): Result | undefined {
+  const { database, owner, serverNeighbours } = facts;
+  if (serverNeighbours.length === 0) return undefined;
+  const { id, maxConnections, otherConnections } = database;
+  const shares = [
+    { id: owner.id, total: totalOf(usages) },
+    ...serverNeighbours.map((other) => ({ id: other.id, total: totalOf(count(other).usages) })),
+    ...(otherConnections > 0 ? [{ id: 'other applications', total: otherConnections }] : []),
+  ];
+  const used = sum(shares.map(({ total }) => total));
+  const list = shares.map((share) => `${share.id}: ${share.total}`).join('; ');
+  const found = `${serverNeighbours.length + 1} Relaybox constructs share this server, where up to ${plural(used, 'connection')} may be open (${list})`;
+  if (maxConnections === undefined) return unknownLimit(id, used, found);
+  const usable = Math.floor(maxConnections * USABLE_CONNECTIONS);
+  if (used <= usable) return undefined;
+  const twice =
+    otherConnections > 0 ? '. If otherConnections includes one of these constructs, subtract its share' : '';
+  return warning(
+    id,
+    `${found}. That is more than ${usable}, which is 80% of the database's limit of ${maxConnections}, so a burst in one service can lock the others out`,
+    `lower parallelism or maxConcurrency in these constructs, or use a server that allows ${limitFor(used)} connections${twice}`,
+  );
+}
+
+const limitFor = (used: number): number => Math.ceil(used / USABLE_CONNECTIONS);
+
+function unknownLimit(id: string, used: number, found: string): Result {
+  const message = `Could not determine the database's connection limit, which must be at least ${limitFor(used)}. ${found}`;
+  return unknown(id, message, 'call Database.from…(…, { maxConnections })');
 }
 
 function budget(database: DatabaseFacts, usages: readonly Usage[], partial: boolean): Result {
   const { id, maxConnections, otherConnections: others } = database;
-  const used = sum(usages.map(({ total }) => total)) + others;
+  const used = totalOf(usages) + others;
   const list = [...usages.map(({ text }) => text), ...(others > 0 ? [`other applications: ${others}`] : [])];
   const found = `The functions ${partial ? 'counted here ' : ''}${others > 0 ? 'and other applications ' : ''}may open up to ${plural(used, 'connection')} (${list.join('; ')})`;
-  const needed = Math.ceil(used / USABLE_CONNECTIONS);
-  if (maxConnections === undefined) {
-    const message = `Could not determine the database's connection limit, which must be at least ${needed}. ${found}`;
-    return unknown(id, message, 'call Database.from…(…, { maxConnections })');
-  }
+  if (maxConnections === undefined) return unknownLimit(id, used, found);
   const usable = Math.floor(maxConnections * USABLE_CONNECTIONS);
   if (used <= usable) return pass(id, found);
   const { fn } = usages.reduce((most, usage) => (usage.total > most.total ? usage : most));
   return fail(
     id,
     `${found}. That is more than ${usable}, which is 80% of the database's limit of ${maxConnections}`,
-    `start with ${fn.id}: ${lever(fn)}. Alternatively, use a database that allows ${needed} connections. If many function instances are idle most of the time, use an RDS Proxy (Database.fromProxy)`,
+    `start with ${fn.id}: ${lever(fn)}. Alternatively, use a database that allows ${limitFor(used)} connections. If many function instances are idle most of the time, use an RDS Proxy (Database.fromProxy)`,
   );
 }
 
@@ -76,7 +112,7 @@ function lever({ role }: FunctionFacts): string {
 }
 
 /** The maximum number of concurrent instances: `Infinity` if unlimited, `undefined` if not known. */
-function instancesOf(fn: FunctionFacts, facts: DeploymentFacts): number | undefined {
+function instancesOf(fn: FunctionFacts, facts: LoadFacts): number | undefined {
   if (typeof fn.reservedConcurrency === 'number') return fn.reservedConcurrency;
   // We cannot see what else invokes a producer.
   if (fn.maxConcurrency !== undefined || fn.role === 'producer') return fn.maxConcurrency;
@@ -84,14 +120,14 @@ function instancesOf(fn: FunctionFacts, facts: DeploymentFacts): number | undefi
   return polled === undefined ? undefined : Math.max(1, polled + scheduledRuns(fn, facts));
 }
 
-function polledRuns({ id }: FunctionFacts, { eventSources }: DeploymentFacts): number | undefined {
+function polledRuns({ id }: FunctionFacts, { eventSources }: LoadFacts): number | undefined {
   const limits = eventSources.filter((each) => each.function === id).map((each) => each.maxConcurrency);
   if (limits.includes(undefined)) return undefined;
   return limits.includes('none') ? Infinity : sum(limits.map(Number));
 }
 
 /** A function that can run longer than its interval overlaps with itself. */
-function scheduledRuns({ id, timeoutSeconds = 1 }: FunctionFacts, { schedules }: DeploymentFacts): number {
+function scheduledRuns({ id, timeoutSeconds = 1 }: FunctionFacts, { schedules }: LoadFacts): number {
   const own = schedules.filter((schedule) => schedule.function === id);
   return sum(own.map(({ intervalSeconds }) => Math.ceil(timeoutSeconds / intervalSeconds)));
 }

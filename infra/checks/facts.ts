@@ -23,7 +23,12 @@ export interface DeploymentFacts {
   readonly owner: OwnerFacts;
   /** The app's other constructs that certainly use the same tables for some lanes. */
   readonly sharedLanes: readonly SharedLanesFacts[];
+  /** The app's other constructs that connect to the same server or proxy. */
+  readonly serverNeighbours: readonly (LoadFacts & { readonly id: string })[];
 }
+
+/** What decides how many connections a construct opens. */
+export type LoadFacts = Pick<DeploymentFacts, 'functions' | 'eventSources' | 'schedules'>;
 
 /** A `Relaybox` construct. Its source and its service name say which deployment it is. */
 export interface OwnerFacts {
@@ -59,6 +64,14 @@ export interface FunctionFacts {
   readonly environmentBytes: Readonly<Record<string, number>>;
   readonly asyncRetryAttempts: number | undefined;
   readonly asyncMaxEventAgeSeconds: number | undefined;
+  /** Its aliases, and those of its versions that have provisioned concurrency. */
+  readonly qualifiers?: readonly QualifierFacts[];
+}
+
+export interface QualifierFacts {
+  readonly id: string;
+  readonly kind: 'alias' | 'version';
+  readonly provisioned: boolean;
 }
 
 export type LeaseFacts =

@@ -1,4 +1,5 @@
 import * as access from './access.ts';
+import { checkAliases } from './aliases.ts';
 import * as capacity from './capacity.ts';
 import type { DeploymentFacts } from './facts.ts';
 import { ANSWERS, type Result, warning } from './finding.ts';
@@ -32,6 +33,7 @@ const CHECKS = {
   alarms: queues.checkAlarms,
   limits: capacity.checkLimits,
   'shared-tables': checkSharedTables,
+  aliases: checkAliases,
 };
 
 /** The name of a check, as listed in docs/checks.md. */

@@ -22,7 +22,14 @@ import { Logins } from './logins.ts';
 import { Maintain } from './maintain.ts';
 import { Migration } from './migration.ts';
 import { Network } from './network.ts';
-import { type ProduceOptions, type Producer, warnOfImportedFunction, warnOfMissingRole } from './producer.ts';
+import {
+  type ProduceOptions,
+  type Producer,
+  unqualified,
+  warnOfImportedFunction,
+  warnOfMissingRole,
+  warnOfQualifiedFunction,
+} from './producer.ts';
 import { Relay } from './relay.ts';
 import type { RelayboxProps } from './relaybox-props.ts';
 import { ReplacedQueues } from './replaced-queues.ts';
@@ -131,7 +138,9 @@ export class Relaybox extends Construct {
   grantProduce(fn: lambda.IFunction, options: ProduceOptions = {}): void {
     // Handlers and consumers can produce already, and must keep their own login.
     if ([...this.handlers, ...this.consumers].some((each) => each.function === fn)) return;
+    const behind = unqualified(fn);
     if (fn instanceof lambda.Function) configure(fn, this.environmentOfProducers);
+    else if (behind) warnOfQualifiedFunction(fn, behind);
     else warnOfImportedFunction(fn, this.environmentOfProducers);
     const wakeQueues = [this.relay.wakeQueue.queue.queueArn, this.#wakes.arn];
     if (fn.role === undefined) warnOfMissingRole(fn, wakeQueues, this.logins.of('producer'));

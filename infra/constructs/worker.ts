@@ -77,6 +77,7 @@ export function worker(
 ): lambda.Function {
   const { common, role } = spec;
   const fn = spec.function ?? create();
+  refuseUnconfigurable(fn);
   if (spec.function) {
     warnOfUnusedCode(fn, spec);
     configure(fn, spec.environment ?? {});
@@ -94,6 +95,16 @@ export function worker(
   // Lambda would cut a chain of wakes after sixteen hops. Relaybox has hop limits of its own.
   (fn.node.defaultChild as lambda.CfnFunction).recursiveLoop ??= lambda.RecursiveLoop.ALLOW;
   return fn;
+}
+
+/** The compiler refuses these too, but not in JavaScript or after a cast. */
+function refuseUnconfigurable(fn: lambda.IFunction): void {
+  if ('addEnvironment' in fn) return;
+  throw new Error(
+    fn instanceof lambda.QualifiedFunctionBase
+      ? `${fn.node.path} is an alias or a version, but \`function\` must be the function itself. Relaybox sets its variables, and its triggers call $LATEST. Pass ${fn.lambda.node.path}.`
+      : `${fn.node.path} is imported, but \`function\` must be a function that this app defines, because Relaybox sets its variables.`,
+  );
 }
 
 /** A function with its own log group and a least-privilege role. */

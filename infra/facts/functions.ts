@@ -1,7 +1,15 @@
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import * as sqs from 'aws-cdk-lib/aws-sqs';
 import { defaults } from '../../shared/core/defaults.ts';
-import type { EventSourceFacts, FunctionFacts, LeaseFacts, Role, ScheduleFacts } from '../checks/facts.ts';
+import type {
+  EventSourceFacts,
+  FunctionFacts,
+  LeaseFacts,
+  LoadFacts,
+  QualifierFacts,
+  Role,
+  ScheduleFacts,
+} from '../checks/facts.ts';
 import { DAY } from '../checks/finding.ts';
 import type { Sweep } from '../constructs/sweep.ts';
 import type { WakeQueue } from '../constructs/wake-queue.ts';
@@ -27,8 +35,17 @@ export function variable(templates: Templates, fn: lambda.IFunction, name: strin
   return templates.of(fn)?.read('Environment', 'Variables', name);
 }
 
+/** The functions, and what invokes them. */
+export function loadFacts(templates: Templates, members: readonly Member[]): LoadFacts {
+  return {
+    functions: members.map((member) => functionFacts(templates, member)),
+    eventSources: members.flatMap((member) => eventSourceFacts(templates, member)),
+    schedules: members.flatMap((member) => scheduleFacts(templates, member)),
+  };
+}
+
 /** The fallbacks here and below are AWS's own defaults. */
-export function functionFacts(templates: Templates, member: Member): FunctionFacts {
+function functionFacts(templates: Templates, member: Member): FunctionFacts {
   const { function: fn, role, connections, maxConcurrency } = member;
   const defined = templates.of(fn);
   const [async] = templates.referring('Lambda::EventInvokeConfig', 'FunctionName', fn);
@@ -43,7 +60,24 @@ export function functionFacts(templates: Templates, member: Member): FunctionFac
     asyncMaxEventAgeSeconds: defined && literal(async?.read('MaximumEventAgeInSeconds'), 6 * 3600),
     lease: leaseOf(templates, member),
     environmentBytes: environmentBytes(defined?.read('Environment', 'Variables')),
+    qualifiers: [...qualifiersOf(templates, fn, 'alias'), ...qualifiersOf(templates, fn, 'version')],
   };
+}
+
+/** A version alone is only a record, unless it has instances that wait for calls. */
+function qualifiersOf(
+  templates: Templates,
+  fn: lambda.IFunction,
+  kind: QualifierFacts['kind'],
+): QualifierFacts[] {
+  return templates
+    .referring(kind === 'alias' ? 'Lambda::Alias' : 'Lambda::Version', 'FunctionName', fn)
+    .map((each) => ({
+      id: each.path,
+      kind,
+      provisioned: each.read('ProvisionedConcurrencyConfig') !== undefined,
+    }))
+    .filter(({ provisioned }) => provisioned || kind === 'alias');
 }
 
 function leaseOf(templates: Templates, { role, function: fn }: Member): LeaseFacts {
@@ -71,7 +105,7 @@ function environmentBytes(variables: unknown): Record<string, number> {
 }
 
 /** A function's SQS event sources, including those that the application has added. */
-export function eventSourceFacts(templates: Templates, member: Member): EventSourceFacts[] {
+function eventSourceFacts(templates: Templates, member: Member): EventSourceFacts[] {
   const { function: fn, wakeQueue } = member;
   return templates
     .referring('Lambda::EventSourceMapping', 'FunctionName', fn, fn.functionName)
@@ -107,7 +141,7 @@ function queueOf(mapping: Resource, member: Member): sqs.IQueue | undefined {
   return queues.find(matches);
 }
 
-export function scheduleFacts(templates: Templates, { sweep, function: fn }: Member): ScheduleFacts[] {
+function scheduleFacts(templates: Templates, { sweep, function: fn }: Member): ScheduleFacts[] {
   if (sweep === undefined) return [];
   const policy = templates.of(sweep.schedule)?.read('Target', 'RetryPolicy');
   const retry = (name: string, otherwise: number) => literal(at(policy, name), otherwise) ?? otherwise;

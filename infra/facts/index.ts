@@ -19,8 +19,8 @@ import {
   relayToDestination,
   subscribersOf,
 } from './deliveries.ts';
-import { eventSourceFacts, functionFacts, type Member, scheduleFacts, variable } from './functions.ts';
-import { ownerOf, sharedLanes } from './neighbours.ts';
+import { loadFacts, type Member, variable } from './functions.ts';
+import { ownerOf, serverNeighbours, sharedLanes } from './neighbours.ts';
 import { portFacts, vpcFacts } from './network.ts';
 import { membersOf, type Parts } from './parts.ts';
 import { pauseObstacles } from './pause.ts';
@@ -39,9 +39,7 @@ export function deploymentFacts(relaybox: Parts, props: RelayboxProps): Deployme
     .filter((each) => CfnResource.isCfnResource(each) && each.stack === stack);
   return {
     stack: { id: stack.node.path, resources: resources.length },
-    functions: members.map((member) => functionFacts(templates, member)),
-    eventSources: members.flatMap((member) => eventSourceFacts(templates, member)),
-    schedules: members.flatMap((member) => scheduleFacts(templates, member)),
+    ...loadFacts(templates, members),
     inboxes: relaybox.ingests.map((ingest) => ({
       source: flatten(stack.resolve(ingest.source)),
       consumer: ingest.consumer,
@@ -87,6 +85,7 @@ export function deploymentFacts(relaybox: Parts, props: RelayboxProps): Deployme
     network: props.egress === 'provided' ? { kind: 'provided' } : networkFacts(templates, relaybox, members),
     owner: ownerOf({ relaybox, props }),
     sharedLanes: sharedLanes(templates, { relaybox, props }),
+    serverNeighbours: serverNeighbours(templates, relaybox),
   };
 }
 

@@ -5,11 +5,12 @@ import type { IConstruct } from 'constructs';
 import type { TableNames } from '../../shared/core/tables.ts';
 import { postgresNames } from '../../shared/engines/postgres/names.ts';
 import { sqlServerNames } from '../../shared/engines/sqlserver/names.ts';
-import type { LaneFacts, OwnerFacts, SharedLanesFacts } from '../checks/facts.ts';
+import type { DeploymentFacts, LaneFacts, OwnerFacts, SharedLanesFacts } from '../checks/facts.ts';
 import { Engine } from '../constructs/engine.ts';
 import { variablesOf } from '../constructs/environment.ts';
 import type { RelayboxProps } from '../constructs/relaybox-props.ts';
-import type { Parts } from './parts.ts';
+import { loadFacts } from './functions.ts';
+import { membersOf, type Parts } from './parts.ts';
 import { Keys } from './server.ts';
 import { Templates } from './template.ts';
 
@@ -34,7 +35,7 @@ export function markValidated(relaybox: IConstruct): void {
 }
 
 /** The app's other constructs. `templates` is undefined for one whose stage may still change. */
-export function neighboursOf(
+function neighboursOf(
   templates: Templates,
   own: IConstruct,
 ): (Neighbour & { readonly templates: Templates | undefined })[] {
@@ -49,6 +50,15 @@ export function neighboursOf(
 
 export function ownerOf({ relaybox, props }: Neighbour): OwnerFacts {
   return { id: relaybox.node.path, source: shown(props.source), serviceName: shown(relaybox.serviceName) };
+}
+
+/** Those that connect to the same server. A later stage cannot be read yet, so it reports the sum in its own turn. */
+export function serverNeighbours(templates: Templates, own: Parts): DeploymentFacts['serverNeighbours'] {
+  const endpoint = new Keys(own.network, templates).endpoint();
+  return neighboursOf(templates, own).flatMap(({ relaybox, templates: theirs }) => {
+    if (theirs === undefined || new Keys(relaybox.network, theirs).endpoint() !== endpoint) return [];
+    return { id: relaybox.node.path, ...loadFacts(theirs, membersOf(relaybox)) };
+  });
 }
 
 /** The lanes that other deployments serve in the same tables. A name that is not set matches any other. */

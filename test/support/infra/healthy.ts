@@ -123,6 +123,7 @@ export function healthy(over: Partial<DeploymentFacts> = {}): DeploymentFacts {
     stack: { id: 'App', resources: 100 },
     owner: { id: 'App/Relaybox', source: 'orders', serviceName: 'orders' },
     sharedLanes: [],
+    serverNeighbours: [],
     deliveries: [
       {
         from: 'CloudWatch',

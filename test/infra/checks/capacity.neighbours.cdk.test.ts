@@ -1,0 +1,57 @@
+import { type App, aws_lambda as lambda, Stack, Stage } from 'aws-cdk-lib';
+import type { Construct } from 'constructs';
+import { expect, test, vi } from 'vitest';
+import type { SecretDatabaseOptions } from '../../../infra/index.ts';
+import { databaseIn, env } from '../../support/infra/findings.ts';
+import { inline as code } from '../../support/infra/inline.ts';
+import { problemsOf, service } from '../../support/infra/services.ts';
+
+vi.setConfig({ testTimeout: 120_000 });
+
+/** A service with its own database, which may open 50 of the server's 64 connections. */
+function busy(scope: Construct, name: string, options: Partial<SecretDatabaseOptions> = {}): void {
+  const relaybox = service(scope, name, (stack) => ({
+    database: databaseIn(stack, { databaseName: name, maxConnections: 64, ...options }),
+  }));
+  const runtime = lambda.Runtime.NODEJS_24_X;
+  const api = new lambda.Function(Stack.of(relaybox), 'Api', { code, runtime, handler: 'index.handler' });
+  relaybox.grantProduce(api, { maxConcurrency: 40, connections: 1 });
+}
+
+function two(first: Partial<SecretDatabaseOptions>, second = first): string[] {
+  return problemsOf('connections', (app) => {
+    busy(app, 'Orders', first);
+    busy(app, 'Billing', second);
+  });
+}
+
+test('services that exceed one server together get a warning with each share', () => {
+  const found = two({});
+  expect(found).toHaveLength(2);
+  expect(found[0]).toMatchInlineSnapshot(`
+    "WARNING connections · Billing/Db
+        2 Relaybox constructs share this server, where up to 100 connections may be open (Billing/Relaybox: 50; Orders/Relaybox: 50). That is more than 51, which is 80% of the database's limit of 64, so a burst in one service can lock the others out.
+        Fix: lower parallelism or maxConcurrency in these constructs, or use a server that allows 125 connections."
+  `);
+});
+
+test('the later of two stages reports the sum', () => {
+  const found = problemsOf('connections', (app: App) => {
+    for (const stage of ['Live', 'Preview']) busy(new Stage(app, stage, { env }), 'Orders');
+  });
+  expect(found).toEqual([expect.stringContaining('(Preview/Orders/Relaybox: 50; Live/Orders/Relaybox: 50)')]);
+});
+
+test('other applications count once', () => {
+  expect(two({ maxConnections: 150, otherConnections: 20 })).toEqual([]);
+  expect(two({ maxConnections: 150, otherConnections: 21 })[0]).toContain('up to 121 connections');
+});
+
+test('a limit that is not known must cover all services', () => {
+  const [found] = two({ maxConnections: undefined as never });
+  expect(found).toMatch(/^UNKNOWN .*must be at least 125/s);
+});
+
+test('services on different servers have a budget each', () => {
+  expect(two({}, { hostname: 'other' })).toEqual([]);
+});
