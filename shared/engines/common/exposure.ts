@@ -4,6 +4,6 @@ import { type Found, warning } from '../../operations/findings.ts';
 export function exposed(who: string, revoke: string): Found {
   return warning(
     `${who}. That can let it read, change or publish messages, even with row-level security on.`,
-    `Run ${revoke} Then give each login that needs access what "relaybox grants" prints.`,
+    `Begin a transaction, and run ${revoke} Before you commit, give each login that works with these rights what "relaybox grants" prints, or it stops working.`,
   );
 }

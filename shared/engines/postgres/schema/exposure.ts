@@ -17,7 +17,12 @@ interface Right {
 
 const KINDS = ['TABLE', 'SEQUENCE', 'FUNCTION'] as const;
 
-/** A function without a list of rights has the built-in one, which lets PUBLIC execute it. */
+/**
+ * A function without a list of rights has the built-in one, which lets PUBLIC execute it.
+ *
+ * The rights that this login works with are meant, so the login and its groups are left out. An owner or a superuser needs
+ * none of them, and on Supabase it belongs to `anon`.
+ */
 const RIGHTS = `
 WITH objects AS (
   SELECT name, CASE relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END AS kind, relkind::text AS type,
@@ -32,9 +37,11 @@ SELECT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS 
     SELECT FROM pg_default_acl AS d, aclexplode(d.defaclacl) AS rule
     WHERE d.defaclobjtype::text = o.type AND d.defaclnamespace IN (0, o.schema)
       AND rule.grantee = a.grantee AND rule.privilege_type = a.privilege_type) AS automatic
-FROM objects AS o, aclexplode(o.acl) AS a WHERE a.grantee <> o.owner ORDER BY role, name`;
+FROM objects AS o, aclexplode(o.acl) AS a
+WHERE a.grantee <> o.owner AND (a.grantee = 0 OR pg_has_role(o.owner, 'USAGE') OR NOT pg_has_role(a.grantee, 'USAGE'))
+ORDER BY role, name`;
 
-/** Names PUBLIC, and each role that got rights through default privileges, such as Supabase's `anon`. */
+/** Names PUBLIC, and each other role that got rights through default privileges, such as Supabase's `anon`. */
 export async function exposure(database: Database, names: Names): Promise<Found[]> {
   const relations = [...tablesOf(names), names.outboxSequence, names.inboxSequence];
   const { rows } = await database.query(RIGHTS, [relations, names.schema, Object.values(routines)]);

@@ -46,6 +46,53 @@ test('migrate and the doctor name a role with default privileges, until it holds
   expect(await found()).toEqual([]);
 });
 
+/** Adds a login of the application, and resolves to the roles that the check names to it. */
+async function namedTo(database: Awaited<ReturnType<typeof hosted>>, setUp: (login: string) => string) {
+  const login = `app_${process.pid}`;
+  await database.pool.query(`CREATE ROLE ${login} LOGIN PASSWORD 'app'; ${setUp(login)}`);
+  const url = Object.assign(new URL(database.url), { username: login, password: 'app' }).href;
+  const admin = postgresAdmin.connect({ url }, { schema: 'public' }, {});
+  try {
+    return (await admin.exposure()).map(({ what }) => /role (\w+)/.exec(what)?.[1]);
+  } finally {
+    await admin.end();
+    await database.pool.query(`DROP OWNED BY ${login}; DROP ROLE ${login}`);
+  }
+}
+
+test.each([
+  [
+    "leaves out a group whose rights the doctor's login works with",
+    (login) => `GRANT ${anon} TO ${login}`,
+    [],
+  ],
+  [
+    'leaves out that login itself, and names the other roles',
+    (login) =>
+      `ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO ${login}; GRANT ALL ON ALL TABLES IN SCHEMA public TO ${login}`,
+    [anon],
+  ],
+  [
+    'names a role that the login can only switch to',
+    (login) => `ALTER ROLE ${login} NOINHERIT; GRANT ${anon} TO ${login}`,
+    [anon],
+  ],
+  [
+    "names a group of the tables' owner",
+    (login) => `GRANT ${anon} TO ${login}; ALTER TABLE inbox_receipts OWNER TO ${login}`,
+    [anon],
+  ],
+])('the check of privileges %s', async (_, setUp, roles) => {
+  expect(await namedTo(await hosted('public'), setUp)).toEqual(roles);
+});
+
+test('the advice gives working logins their rights in the transaction that revokes them', async () => {
+  const { found } = await hosted('public');
+  expect((await found())[0]?.todo).toMatch(
+    /^Begin a transaction.*REVOKE.*Before you commit.*relaybox grants/,
+  );
+});
+
 test('a schema of its own gives no warning, until PUBLIC gets a right', async () => {
   const { pool, warnings, found } = await hosted('relaybox');
   expect(warnings).toBeUndefined();

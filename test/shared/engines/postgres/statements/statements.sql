@@ -2168,7 +2168,9 @@ SELECT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS 
     SELECT FROM pg_default_acl AS d, aclexplode(d.defaclacl) AS rule
     WHERE d.defaclobjtype::text = o.type AND d.defaclnamespace IN (0, o.schema)
       AND rule.grantee = a.grantee AND rule.privilege_type = a.privilege_type) AS automatic
-FROM objects AS o, aclexplode(o.acl) AS a WHERE a.grantee <> o.owner ORDER BY role, name;
+FROM objects AS o, aclexplode(o.acl) AS a
+WHERE a.grantee <> o.owner AND (a.grantee = 0 OR pg_has_role(o.owner, 'USAGE') OR NOT pg_has_role(a.grantee, 'USAGE'))
+ORDER BY role, name;
 
 -- doctor: row-security
 SELECT t AS name FROM unnest($1::text[]) AS t JOIN pg_class AS c ON c.oid = to_regclass(t)
