@@ -1,33 +1,97 @@
 /** Tells the files that undo or check a migration from those whose names only look like it. */
-import { posix } from 'node:path';
+import { join, posix } from 'node:path';
 import { warnOnce } from '../../core/warn.ts';
+import { codeAt, effectOf, mayRestore } from './effect.ts';
 
 /** Marks that mean nothing else: those of golang-migrate, Diesel, yoyo, Postgrator, Flyway and Sqitch. */
 const SURE = [
-  /(?:^|[./])(?:down|rollback)\.sql$/i,
+  /(?:(?:^|[./])down|\.rollback)\.sql$/i,
   /\.undo(?:\.[^/]*)?\.sql$/i,
   /(?:^|\/)U\d[\d._]*__[^/]*$/,
-  /(?:^|\/)(?:down|revert|verify|rollbacks?|undo)\//i,
+  /(?:^|\/)(?:down|revert|verify)\//,
 ];
+/** A folder or a whole name that can also be a feature's, as in `undo/001-create-history.sql`. */
+const PLACE = /(?:^|\/)(?:(?:down|revert|verify|rollbacks?|undo)\/|rollback\.sql$)/i;
 /** These can also end the name of a migration, as in `002-add-drill-down.sql`. */
 const DOWN = /[-_. ](?:down|rollback|revert|undo)\.sql$/i;
+/** Only these are judged by their code. Every release has run the others, unless an up file has their name. */
+const WORD_DOWN = /\bdown\.sql$/i;
 const UP = /(?:[-_. ]up)?\.sql$/i;
+
+interface Verdict {
+  readonly runs: boolean;
+  /** Why you should check the verdict. */
+  readonly doubt?: 'no up file' | 'guessed';
+}
+
+/** Returns a file's code. It is only called where names cannot decide. */
+type Read = (name: string) => string;
 
 /** Leaves out the down files of a folder, and says which. `names` are relative to it. */
 export function withoutDownFiles(folder: string, names: readonly string[]): string[] {
-  const candidates = names.filter((name) => !isSure(name));
-  const skipped = names.filter((name) => isSure(name) || candidates.some((up) => undoes(name, up)));
-  const kept = names.filter((name) => !skipped.includes(name));
-  const alone = skipped.filter((name) => isSure(name) && !kept.some((up) => belongsTo(name, up)));
-  const paired = skipped.filter((name) => !alone.includes(name));
+  const read: Read = (name) => codeAt(join(folder, name));
+  const ups = names.filter((name) => !isSure(name) && !PLACE.test(name));
+  const files = names.map((name) => ({ name, ...verdictOn(name, ups, read) }));
+  const listOf = (runs: boolean, doubt?: Verdict['doubt']): string =>
+    files
+      .filter((file) => file.runs === runs && file.doubt === doubt)
+      .map(({ name }) => name)
+      .join(', ');
+  const paired = listOf(false);
+  const alone = listOf(false, 'no up file');
+  const guessedDown = listOf(false, 'guessed');
+  const guessedUp = listOf(true, 'guessed');
+  const toRun = 'To run it, rename it or list it in the migrations.';
   // Down files are no mistake, so this is no warning.
-  if (paired.length > 0) process.stderr.write(`Skipped the down files in ${folder}: ${paired.join(', ')}\n`);
-  if (alone.length > 0) {
+  if (paired) process.stderr.write(`Skipped the down files in ${folder}: ${paired}\n`);
+  if (alone)
     warnOnce(
-      `Skipped ${alone.join(', ')} in ${folder}, because the name marks a down file. No up file goes with it. To run it, rename it or list it in the migrations.`,
+      `Skipped ${alone} in ${folder}, because the name marks a down file. No up file goes with it. ${toRun}`,
+    );
+  if (guessedDown)
+    warnOnce(`Skipped ${guessedDown} in ${folder}, because it looks like a down file. ${toRun}`);
+  if (guessedUp) {
+    warnOnce(
+      `Running ${guessedUp} in ${folder}, although it may be a down file. If it is one, end its name in .down.sql. Otherwise rename it, or list it in the migrations.`,
     );
   }
-  return kept;
+  return files.filter(({ runs }) => runs).map(({ name }) => name);
+}
+
+function verdictOn(name: string, ups: readonly string[], read: Read): Verdict {
+  if (isSure(name))
+    return ups.some((up) => belongsTo(name, up)) ? { runs: false } : { runs: false, doubt: 'no up file' };
+  if (PLACE.test(name)) return inPlace(name, ups, read);
+  if (!DOWN.test(name)) return { runs: true };
+  return ups.some((up) => undoes(name, up)) ? { runs: false } : withEnding(name, ups, read);
+}
+
+/** A file in a place for down files is one, unless it only builds, and names nothing that another file removes. */
+function inPlace(name: string, ups: readonly string[], read: Read): Verdict {
+  const partners = ups.filter((up) => belongsTo(name, up));
+  if (partners.some((up) => stemOf(up) === stemOf(name))) return { runs: false };
+  const code = read(name);
+  const buildsNew = effectOf(code) === 'builds' && !ups.some((up) => mayRestore(code, read(up)));
+  if (buildsNew) return { runs: true, doubt: 'guessed' };
+  return partners.length > 0 ? { runs: false } : { runs: false, doubt: 'no up file' };
+}
+
+/** A file whose name ends like a down file's, and is not that of an up file. Its partners are the files of its version. */
+function withEnding(name: string, ups: readonly string[], read: Read): Verdict {
+  const partners = ups
+    .filter((up) => !DOWN.test(up) && sameFolder(name, up) && sameVersion(name, up))
+    .map(read);
+  const hasPartner = partners.length > 0;
+  const code = read(name);
+  const effect = effectOf(code);
+  const buildsNew = effect === 'builds' && !partners.some((other) => effectOf(other) === 'removes');
+  if (buildsNew || !WORD_DOWN.test(name))
+    return hasPartner ? { runs: true, doubt: 'guessed' } : { runs: true };
+  // In `5-remove-drill-down.sql`, the word names what the script removes.
+  const isSubject = /down/i.test(code) && !partners.some((other) => /down/i.test(other));
+  if (isSubject) return { runs: true, doubt: 'guessed' };
+  if (effect === 'removes' && hasPartner) return { runs: false };
+  return { runs: effect !== 'removes' && !hasPartner, doubt: 'guessed' };
 }
 
 function isSure(name: string): boolean {
@@ -36,19 +100,27 @@ function isSure(name: string): boolean {
 
 /** `1-x-down.sql` undoes `1-x.sql`, `1-x-up.sql` and `1-y-up.sql`. */
 function undoes(name: string, up: string): boolean {
-  if (!DOWN.test(name) || DOWN.test(up)) return false;
+  if (DOWN.test(up)) return false;
   if (name.replace(DOWN, '') === up.replace(UP, '')) return true;
-  const beside = posix.dirname(name) === posix.dirname(up);
-  return (
-    beside && /[-_. ]up\.sql$/i.test(up) && versionOf(name) !== undefined && versionOf(name) === versionOf(up)
-  );
+  return sameFolder(name, up) && /[-_. ]up\.sql$/i.test(up) && sameVersion(name, up);
 }
 
-/** A sure down file goes with a file of its version or its name, or with the other file of its folder. */
+/** A marked down file goes with a file of its version or its name, or with the other file of its folder. */
 function belongsTo(name: string, up: string): boolean {
-  const stem = (path: string) => posix.basename(path).replace(/\..*/, '');
-  if (/(?:^|\/)(?:down|rollback)\.sql$/i.test(name)) return posix.dirname(name) === posix.dirname(up);
-  return stem(name) === stem(up) || (versionOf(name) !== undefined && versionOf(name) === versionOf(up));
+  if (/(?:^|\/)(?:down|rollback)\.sql$/i.test(name)) return sameFolder(name, up);
+  return stemOf(name) === stemOf(up) || sameVersion(name, up);
+}
+
+function stemOf(name: string): string {
+  return posix.basename(name).replace(/\..*/, '');
+}
+
+function sameFolder(name: string, other: string): boolean {
+  return posix.dirname(name) === posix.dirname(other);
+}
+
+function sameVersion(name: string, other: string): boolean {
+  return versionOf(name) !== undefined && versionOf(name) === versionOf(other);
 }
 
 function versionOf(name: string): string | undefined {
