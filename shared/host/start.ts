@@ -99,7 +99,7 @@ export function startHandlers(options: HandlersHostOptions): Promise<Host> {
   return startHandlersIn(processQuiet, options);
 }
 
-/** Starts handlers that stand still while any handler of this `Quiet` runs a message alone. */
+/** Starts handlers that stand still while any handler of this `Quiet` runs a message that needs the whole process. */
 export async function startHandlersIn(quiet: Quiet, options: HandlersHostOptions): Promise<Host> {
   checkOptions('startHandlers', options, { ...hostRules, handlers }, ['handlers']);
   const tasks = Object.entries(options.handlers).map(([name, handler]): Task => {

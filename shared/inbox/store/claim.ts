@@ -124,6 +124,7 @@ export class Claimer {
       alone,
       ended: 0,
       nextTypes: [...nextTypes],
+      ...(Number(rows[0]?.['lost_leases']) > 1 && { lostAgain: true }),
       ...(probe && rows.length > 0 && { probe }),
       ...(more && { more }),
       ...(brokeOff !== undefined && { brokeOff }),

@@ -72,15 +72,18 @@ export interface FailureRow {
   } | null;
 }
 
+/** True if the handler, or `onFailed` once that has taken over, has no try left after this one. */
+export function isLastAttempt({ attempt, maxRetries, ending }: ClaimedInboxMessage): boolean {
+  return ending ? attempt - ending.finalAttempt >= ON_FAILED_TRIES : attempt > maxRetries;
+}
+
 /** Decides what follows a failed attempt. */
 export function nextStep(
   { message, retryInSeconds, refund }: FailedHandling,
   policy: FailurePolicy,
 ): 'retry' | 'onFailed' | 'failed' {
-  const { attempt, maxRetries, ending } = message;
-  const triesLeft = ending ? attempt - ending.finalAttempt < ON_FAILED_TRIES : attempt <= maxRetries;
-  if (retryInSeconds !== undefined && (triesLeft || refund)) return 'retry';
-  return policy.hasOnFailed && !ending ? 'onFailed' : 'failed';
+  if (retryInSeconds !== undefined && (refund || !isLastAttempt(message))) return 'retry';
+  return policy.hasOnFailed && !message.ending ? 'onFailed' : 'failed';
 }
 
 /** The row after a failed attempt. */

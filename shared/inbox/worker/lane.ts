@@ -13,6 +13,7 @@ import { OutageWatch } from './outage.ts';
 import type { LeaseSignal } from './renewal.ts';
 import type { Run } from './run.ts';
 import { Settler } from './settler.ts';
+import { stillnessFor } from './stillness.ts';
 import { POLL_MS, Supply } from './supply.ts';
 
 /**
@@ -108,8 +109,9 @@ export class LaneRunner<Payload, Tx> {
       if (busy) this.#warnFailed(errorText(error));
       else run.breakOff(error);
       this.#state.supply.claimFailed();
+      return undefined;
     });
-    const admitted = run.seat.admit(messageType, claim?.alone === true && claim.messages.length > 0);
+    const admitted = run.seat.admit(messageType, stillnessFor(claim, this.#settings));
     if (!claim || claim.messages.length === 0) run.close();
     else if (admitted) void this.#finish(claim, this.#handle({ ...claim, outages }, lease, asked));
     else void this.#finish(claim, this.#giveBack(claim, lease));

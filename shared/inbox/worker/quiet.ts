@@ -5,8 +5,8 @@ import { Deadline, type Instant, instant, since } from '../../core/deadline.ts';
 const seats = new AsyncLocalStorage<Seat>();
 
 /**
- * Lets a message that lost its lease run with nothing beside it. If it kills the process again, every claim that is
- * under way loses an attempt, so all the handlers of a host share one `Quiet`. On Lambda, each run has its own.
+ * Lets a message that lost its lease run with nothing beside it. Each run has a `Quiet` of its own, and all the handlers
+ * of a process share another. `stillness.ts` decides which of the two a message needs.
  *
  * | state    | who may claim                               | what ends it                                      |
  * |----------|---------------------------------------------|---------------------------------------------------|

@@ -1,7 +1,7 @@
 import { defaults } from '../../core/defaults.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
 import { fits, type Gate, isFullTime, Slots } from '../attempt/slots.ts';
-import { Seat } from './quiet.ts';
+import { Seats } from './stillness.ts';
 import { Tally } from './tally.ts';
 
 /**
@@ -16,7 +16,7 @@ import { Tally } from './tally.ts';
 export class Run {
   readonly tally: Tally;
   readonly slots: Slots;
-  readonly seat = Seat.current();
+  readonly seat = new Seats();
   /** Takes the types that became due in a key. */
   readonly onNextTypes: (types: readonly string[]) => void;
   /** The time that the run's first message had. A new invocation would give a message no more. */

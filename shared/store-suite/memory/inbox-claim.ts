@@ -42,12 +42,12 @@ export class MemoryClaims {
       const records = alone ? [lost] : [...due, ...this.#followers(due, request)];
       const messages = markFollowed(this.#take(records, request));
       const more = messages.length < Math.min(records.length, request.limit);
-      return { ...nothing, messages, alone, ...(more && { more }) };
+      return { ...nothing, messages, alone, ...lostAgain(lost), ...(more && { more }) };
     }
     if (!this.tables.broken('every worker gets a probe')) outage.until = now() + request.leaseMs;
     const { failures } = outage;
     const messages = this.#take(alone ? [lost] : due.splice(-(failures % due.length), 1), request);
-    return { ...nothing, messages, alone, probe: { failures } };
+    return { ...nothing, messages, alone, ...lostAgain(lost), probe: { failures } };
   }
 
   /** What directly follows these heads and has never been tried. The keys take turns. */
@@ -188,4 +188,9 @@ function claimed(record: InboxRecord, lockToken: string, attempt: number): Claim
     ...(replays && { replay: replays }),
     ...(finalAttempt !== null && { ending: { reason: lastError ?? '', finalAttempt } }),
   });
+}
+
+/** Call it once the record is claimed, which counts the lease that it has just lost. */
+function lostAgain(record: InboxRecord | undefined): Pick<ClaimResult, 'lostAgain'> {
+  return record !== undefined && record.lostLeases > 1 ? { lostAgain: true } : {};
 }

@@ -28,6 +28,12 @@ async function leased(messageType: string, ...ids: string[]): Promise<void> {
   await db.inbox.claim(claimRequest({ messageType }));
 }
 
+/** The same for messages whose previous lease was lost too. */
+async function leasedAgain(messageType: string, ...ids: string[]): Promise<void> {
+  await leased(messageType, ...ids);
+  await db.update('inbox', { lost_leases: 1 }, { message_type: messageType });
+}
+
 async function host(...handlers): Promise<{ stop(): Promise<void> }> {
   const started = await startHandlers({ handlers, pollSeconds: 0.02, stopOnSignals: false });
   onTestFinished(() => started.stop());
@@ -50,17 +56,61 @@ async function busyHost(events: string[]) {
   return { finish: gate.resolve };
 }
 
-test('a message that lost its lease runs with no other claim open in its process', async () => {
-  await leased('a', 'a1', 'a2');
-  await leased('b', 'b1', 'b2');
+test("a message that lost one lease runs beside another handler's long job, and holds up no third", async () => {
+  const events: string[] = [];
+  await leased('a', 'suspect');
+  await busyHost(events);
+  await db.expireInboxLeases({ message_type: 'a' });
+  const handle = ({ id }) => void events.push(id);
+  await host(...['a', 'c'].map((messageType) => inboxHandler({ messageType, settings }, handle)));
+  await reaches(1, { state: 2 });
+  await ingest('c', 'payment');
+  await reaches(2, { state: 2 });
+  expect(events).toEqual(['suspect', 'payment']);
+});
+
+test('it still waits for the running messages of its own handler', async () => {
+  const [events, gate] = [[] as string[], Promise.withResolvers<void>()];
+  await leased('a', 'suspect');
+  await ingest('b', 'slow');
+  const handle = async ({ id }) => {
+    if (id === 'slow') await db.expireInboxLeases({ message_type: 'a' }).then(() => gate.promise);
+    events.push(id);
+  };
+  await host(inboxHandler({ a: { handle }, b: { handle } }, { settings }));
+  onTestFinished(() => gate.resolve());
+  await reaches(1, { message_type: 'a', state: 0, lost_leases: 1 });
+  gate.resolve();
+  await reaches(2, { state: 2 });
+  expect(events).toEqual(['slow', 'suspect']);
+});
+
+test("a message that onLeaseLost fails does not wait for another handler's long job", async () => {
+  await leased('a', 'suspect');
+  await busyHost([]);
+  await db.expireInboxLeases({ message_type: 'a' });
+  const handle = vi.fn();
+  await host(inboxHandler({ messageType: 'a', settings, onLeaseLost: 'fail', maxRetries: 0 }, handle));
+  await reaches(1, { state: 3 });
+  expect(handle).not.toHaveBeenCalled();
+});
+
+test.each([
+  ['two leases in a row', leasedAgain, {}, 2],
+  ['its lease before its last attempt', leased, { maxRetries: 1 }, 1],
+])('a message that lost %s runs with no other claim open in its process', async (_, lease, options, lost) => {
+  await lease('a', 'a1', 'a2');
+  await lease('b', 'b1', 'b2');
   await ingest('c', ...Array.from({ length: 20 }, (_, n) => `c${n}`));
   await db.expireInboxLeases({ state: 1 });
   const leasedBeside: number[] = [];
   const handle = async ({ attempt }) => {
-    if (attempt > 1) leasedBeside.push((await db.count('inbox', { state: 1, lost_leases: 1 })) - 1);
+    if (attempt > 1) leasedBeside.push((await db.count('inbox', { state: 1, lost_leases: lost })) - 1);
     if (attempt > 1) leasedBeside.push(await db.count('inbox', { state: 1, message_type: 'c' }));
   };
-  const [a, b, c] = ['a', 'b', 'c'].map((messageType) => inboxHandler({ messageType, settings }, handle));
+  const [a, b, c] = ['a', 'b', 'c'].map((messageType) =>
+    inboxHandler({ messageType, settings, ...options }, handle),
+  );
   await Promise.all([host(a, c), host(b)]);
   await reaches(24, { state: 2 });
   expect(leasedBeside).toEqual(Array(8).fill(0));
@@ -78,14 +128,14 @@ test.each([
   ],
 ])('it waits uncharged for the running messages of another handler%s', async (_, arrange) => {
   const events: string[] = [];
-  await leased('a', 'suspect');
+  await leasedAgain('a', 'suspect');
   const busy = await busyHost(events);
   await arrange();
   await db.expireInboxLeases({ message_type: 'a' });
   await host(
     inboxHandler({ messageType: 'a', settings }, ({ id, attempt }) => void events.push(`${id} ${attempt}`)),
   );
-  await reaches(1, { message_type: 'a', state: 0, retry_count: 1, lost_leases: 1 });
+  await reaches(1, { message_type: 'a', state: 0, retry_count: 1, lost_leases: 2 });
   await ingest('b', 'later');
   busy.finish();
   await reaches(3, { state: 2 });
@@ -94,7 +144,7 @@ test.each([
 
 test('a host that stops while it waits lets the other handlers go on', async () => {
   const events: string[] = [];
-  await leased('a', 'suspect');
+  await leasedAgain('a', 'suspect');
   await busyHost(events);
   await db.expireInboxLeases({ message_type: 'a' });
   const waiting = await host(inboxHandler({ messageType: 'a', settings }, () => undefined));
