@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { flushCompileCache } from 'node:module';
 import { pathToFileURL } from 'node:url';
+import { provideSdk } from './runtime-sdk.ts';
 
 /** What the host sends. */
 export interface Invocation {
@@ -26,6 +27,7 @@ process.on('disconnect', () => process.exit(0));
 
 const [entry = '', exported = 'handler'] = process.argv.slice(2);
 let loaded = false;
+provideSdk();
 await reply(async () => {
   const module = await import(pathToFileURL(entry).href);
   // Node cannot always detect the named exports of a CommonJS bundle.
