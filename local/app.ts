@@ -1,4 +1,5 @@
 import type { Target as EventTarget } from '@aws-sdk/client-eventbridge';
+import type { AppDatabase } from './database/database.ts';
 import type { FunctionSpec } from './processes/function-process.ts';
 import type { EventPattern } from './stand-ins/event-pattern.ts';
 import type { Timing } from './triggers/schedule.ts';
@@ -6,6 +7,8 @@ import type { Timing } from './triggers/schedule.ts';
 /** A deployment as the laptop runs it. It comes from a synthesised CDK app, or from `example.ts`. */
 export interface App {
   readonly functions: readonly FunctionSpec[];
+  /** At least one. */
+  readonly databases: readonly AppDatabase[];
   /** Functions to invoke once, in order, before any trigger starts: the migration and CDK triggers. */
   readonly atDeploy: readonly string[];
   readonly queues: readonly Channel[];
@@ -62,4 +65,6 @@ export interface Route {
   readonly functionName: string;
   /** API Gateway's payload format. REST APIs use 1.0. @default '2.0' */
   readonly format?: '1.0' | '2.0' | undefined;
+  /** It works, but the start-up output leaves it out. */
+  readonly unlisted?: boolean;
 }

@@ -27,6 +27,7 @@ export function exampleApp(sqsUrl: string, options: ExampleOptions = {}): App {
   const sweep = (name: string, everyMs: number) => ({ everyMs, target: { kind: 'function', name } as const });
   return {
     functions: functions(sqsUrl, options),
+    databases: [{ name: 'app', services: [], functions: [] }],
     atDeploy: ['migrate'],
     queues: [
       { name: 'relay-wake' },

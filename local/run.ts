@@ -11,7 +11,7 @@ import { synthesise, watchApp } from './assembly/watch.ts';
 import { startBrokers } from './brokers/built-in.ts';
 import { connectLocalStack } from './brokers/localstack.ts';
 import { Cleanup } from './cleanup.ts';
-import { openDatabase, runSqlFiles } from './database/database.ts';
+import { AppDatabases } from './database/app-databases.ts';
 import { exampleApp, exampleTables } from './example.ts';
 import { closeNow, listenOnLoopback } from './http.ts';
 import { addresses, introduction } from './introduction.ts';
@@ -56,7 +56,10 @@ async function start(cleanup: Cleanup, options: LocalOptions, say: (line: string
     : connectLocalStack(cleanup, localstack));
   if (app !== undefined && options.synthFirst) await synthesise(cleanup, { app, synth: options.synth, say });
   say('Starting the database and the functions …');
-  const platform = { ...brokers, databaseUrl: await prepareDatabase(cleanup, options) };
+  // The databases stop last, although a reload can add one after the functions have started.
+  const databaseCleanup = new Cleanup();
+  cleanup.defer(() => databaseCleanup.run());
+  const appDatabases = databasesFor(databaseCleanup, options);
   const scratch = scratchFolder(cleanup);
 
   let deployment = new Cleanup();
@@ -64,6 +67,8 @@ async function start(cleanup: Cleanup, options: LocalOptions, say: (line: string
   const load = async () => {
     const site = { sqsUrl: brokers.endpoints.sqs, shared: localstack !== undefined };
     const next = app === undefined ? exampleApp(site.sqsUrl) : readApp(readStacks(app), site, scratch);
+    const databases = await appDatabases.open(next.databases);
+    const platform = { ...brokers, databases, databaseUrl: databases[0]?.url ?? '' };
     await deployment.run();
     deployment = new Cleanup();
     return await deploy(deployment, platform, next, {
@@ -83,18 +88,14 @@ async function start(cleanup: Cleanup, options: LocalOptions, say: (line: string
   console.log(options.json ? addresses(system) : introduction(system, options));
 }
 
-async function prepareDatabase(
-  cleanup: Cleanup,
-  { app, url, migrations = [] }: LocalOptions,
-): Promise<string> {
-  const engine = app === undefined ? 'postgres' : engineOf(readStacks(app));
-  const databaseUrl = url ?? (await openDatabase(cleanup, engine));
-  await runSqlFiles(
-    databaseUrl,
-    engine,
-    app === undefined ? [exampleTables(engine), ...migrations] : migrations,
-  );
-  return databaseUrl;
+function databasesFor(cleanup: Cleanup, { app, url, migrations = [] }: LocalOptions): AppDatabases {
+  if (app !== undefined)
+    return new AppDatabases(cleanup, { engine: engineOf(readStacks(app)), url, migrations });
+  return new AppDatabases(cleanup, {
+    engine: 'postgres',
+    url,
+    migrations: [exampleTables('postgres'), ...migrations],
+  });
 }
 
 function scratchFolder(cleanup: Cleanup): string {

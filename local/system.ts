@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { App } from './app.ts';
 import { type Brokers, deliver, provision } from './brokers/brokers.ts';
 import type { Cleanup } from './cleanup.ts';
+import type { LocalDatabase } from './database/app-databases.ts';
 import { FunctionHost, type HostOptions } from './processes/host.ts';
 import { eventText } from './stand-ins/eventbridge.ts';
 import { type HttpTrigger, startHttpTrigger } from './triggers/http.ts';
@@ -10,7 +11,9 @@ import { Schedule } from './triggers/schedule.ts';
 
 /** What an app runs on. */
 export interface Platform extends Brokers {
+  /** For each function that `databases` does not list. */
   readonly databaseUrl: string;
+  readonly databases?: readonly LocalDatabase[];
 }
 
 export interface SystemOptions extends HostOptions {
@@ -36,9 +39,11 @@ export async function deploy<On extends Platform>(
 ): Promise<LocalSystem<On>> {
   const host = new FunctionHost(options);
   cleanup.defer(() => host.stop());
-  // Metrics cost nothing here, and only the full set says which lane a figure belongs to.
-  const env = { ...addresses(platform), RELAYBOX_MONITORING: 'full' };
-  await Promise.all(app.functions.map((spec) => host.add({ ...spec, env: { ...spec.env, ...env } })));
+  await Promise.all(
+    app.functions.map((spec) =>
+      host.add({ ...spec, env: { ...spec.env, ...variables(platform, spec.name) } }),
+    ),
+  );
   const wiring = { cleanup, brokers: platform, host };
   await provision(wiring, app);
   for (const name of app.atDeploy) await host.invoke(name, {});
@@ -60,9 +65,15 @@ export async function deploy<On extends Platform>(
   return { ...platform, app, http, host };
 }
 
-function addresses({ databaseUrl, endpoints }: Platform): Record<string, string> {
+function variables(
+  { databaseUrl, databases, endpoints }: Platform,
+  functionName: string,
+): Record<string, string> {
+  const own = databases?.find(({ functions }) => functions.includes(functionName));
   return {
-    RELAYBOX_DATABASE_URL: databaseUrl,
+    RELAYBOX_DATABASE_URL: own?.url ?? databaseUrl,
+    // Metrics cost nothing here, and only the full set says which lane a figure belongs to.
+    RELAYBOX_MONITORING: 'full',
     AWS_ENDPOINT_URL_SQS: endpoints.sqs,
     AWS_ENDPOINT_URL_SNS: endpoints.sqs,
     AWS_ENDPOINT_URL_EVENTBRIDGE: endpoints.eventBridge,

@@ -18,12 +18,18 @@ export function addLocal(program: Command): void {
       'Runs your CDK app locally, including its functions, triggers, database, queues, topics and buses.',
     )
     .option('--app <folder>', 'the output folder of `cdk synth` (default: synthesise the app into cdk.out)')
-    .option('--url <url>', 'use this database instead of an embedded PostgreSQL server')
+    .option(
+      '--url <url>',
+      'use this database instead of an embedded PostgreSQL server; an app with several gets them beside it',
+    )
     .option(
       '--localstack [url]',
       `use the queues, topics and buses of a running LocalStack (without a URL: ${LOCALSTACK})`,
     )
-    .option('--migrations <paths...>', 'the SQL files (or folders of SQL files) that create your own tables')
+    .option(
+      '--migrations <paths...>',
+      'the SQL files (or folders of SQL files) that create your own tables; <name>=<path> is only for the database, source or stack of that name',
+    )
     .option(
       '--synth <command>',
       'the command that rebuilds the app when a source file changes (default: cdk synth)',
@@ -32,7 +38,10 @@ export function addLocal(program: Command): void {
     .option('--port <port>', 'the HTTP port (default: 3000, or a free port if 3000 is in use)')
     .option('--verbose', 'also show sweeps, wakes, raw log lines and full stack traces')
     .option('--json', 'print the addresses as one line of JSON, and send all other output to standard error')
-    .addHelpText('after', '\nExample:\n  relaybox local --migrations db/migrations')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  relaybox local --migrations db/migrations\n  relaybox local --migrations orders=orders/db billing=billing/db',
+    )
     .action(local);
 }
 

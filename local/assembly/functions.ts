@@ -31,6 +31,7 @@ export function functionSpec(
     database || env['RELAYBOX_DATABASE_URL'] ? {} : { RELAYBOX_LOCAL_UNGRANTED: resource.name };
   return {
     name: resource.name,
+    alias: resource.alias,
     entry,
     handler: Handler.slice(dot + 1),
     env: { ...env, ...ungranted, NODE_OPTIONS: `--enable-source-maps ${env['NODE_OPTIONS'] ?? ''}` },

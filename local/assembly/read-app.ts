@@ -1,6 +1,7 @@
 import type { App, Channel, Route, Target } from '../app.ts';
 import type { EngineName } from '../database/database.ts';
 import type { EventPattern } from '../stand-ins/event-pattern.ts';
+import { databasesOf } from './databases.ts';
 import { type FunctionProperties, functionSpec } from './functions.ts';
 import { Resolver, type Resource, type Site } from './resolver.ts';
 import type { Stack } from './stacks.ts';
@@ -91,6 +92,7 @@ class AppReader {
   app(): App {
     const app = {
       functions: this.#functions,
+      databases: databasesOf(this.#resources),
       atDeploy: this.#atDeploy(),
       queues: this.#channels('AWS::SQS::Queue', 'queue'),
       topics: this.#channels('AWS::SNS::Topic', 'topic'),
@@ -210,14 +212,22 @@ class AppReader {
 
   /** All APIs share one port, so the first of two equal routes wins. */
   #routes(): Route[] {
-    const urls = this.#all('AWS::Lambda::Url').flatMap(({ properties: { TargetFunctionArn } }) =>
+    return [...this.#urlRoutes(), ...this.#httpApiRoutes(), ...this.#restApiRoutes()].flatMap(
+      (route, _, all) =>
+        all.find(({ key }) => key === route.key) === route
+          ? route
+          : this.#skip(`a second ${route.key}, to ${route.functionName}`),
+    );
+  }
+
+  #urlRoutes(): Route[] {
+    const routes = this.#all('AWS::Lambda::Url').flatMap(({ properties: { TargetFunctionArn } }) =>
       this.#route(`URL /${nameIn(TargetFunctionArn)}`, TargetFunctionArn),
     );
-    return [...urls, ...this.#httpApiRoutes(), ...this.#restApiRoutes()].flatMap((route, _, all) =>
-      all.find(({ key }) => key === route.key) === route
-        ? route
-        : this.#skip(`a second ${route.key}, to ${route.functionName}`),
-    );
+    return routes.flatMap((route) => {
+      const alias = this.#functions.find(({ name }) => name === route.functionName)?.alias;
+      return alias ? [route, { ...route, key: `URL /${alias}`, unlisted: true }] : route;
+    });
   }
 
   #httpApiRoutes(): Route[] {

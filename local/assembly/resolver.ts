@@ -6,6 +6,8 @@ import type { Declaration, Stack } from './stacks.ts';
 export interface Resource<Properties = Record<string, unknown>> {
   readonly type: string;
   readonly name: string;
+  /** A function's second name, which earlier releases printed. */
+  readonly alias?: string;
   readonly properties: Properties;
   readonly stack: Stack;
 }
@@ -47,7 +49,7 @@ export class Resolver {
         .filter(([, { Condition }]) => Condition === undefined || this.#resolve({ Condition }, stack))
         .map(([id, declared]) => ({
           type: declared.Type,
-          name: this.#name(id, declared, stack),
+          ...this.#names(id, declared, stack),
           properties: JSON.parse(
             this.#localise(JSON.stringify(this.#resolve(declared.Properties ?? {}, stack))),
           ),
@@ -110,7 +112,7 @@ export class Resolver {
     if (Type === 'AWS::Lambda::Version' || Type === 'AWS::Lambda::Alias') {
       return localArn('lambda', `function:${this.#resolve(Properties?.['FunctionName'], stack)}`);
     }
-    const name = this.#name(id, declared, stack);
+    const { name } = this.#names(id, declared, stack);
     const [, service, prefix] = NAMED[Type] ?? [];
     if (service === undefined || attribute?.endsWith('Name')) return name;
     if (attribute?.endsWith('Arn') || service === 'sns') return localArn(service, prefix + name);
@@ -151,17 +153,25 @@ export class Resolver {
     return name;
   }
 
-  /** The declared name, or else the logical id in the shortest form that is unique. Stable across reloads. */
-  #name(id: string, { Type, Properties = {} }: Declaration, stack: Stack): string {
+  /**
+   * The declared name, or else the logical id in the shortest form that is unique. Stable across reloads. A function
+   * that other stacks have too is named after its stack, and keeps the name with a hash as its alias.
+   */
+  #names(id: string, { Type, Properties = {} }: Declaration, stack: Stack): Pick<Resource, 'name' | 'alias'> {
     const declared = this.#resolve(Properties[NAMED[Type]?.[0] ?? ''], stack);
-    if (typeof declared === 'string') return declared;
+    if (typeof declared === 'string') return { name: declared };
     const short = id.replace(HASH, '');
-    const alike = this.#stacks
-      .flatMap(({ Resources = {} }) => Object.keys(Resources))
-      .filter((other) => other.startsWith(short) && other.replace(HASH, '') === short);
-    const unique = alike.length === 1 && !(this.#shared && /^AWS::(SQS|SNS|Events)::/.test(Type));
-    const name =
-      unique && short.length <= 64 ? short : `${short.slice(-57)}-${digest(stack.name + id).slice(0, 6)}`;
-    return Properties['FifoQueue'] || Properties['FifoTopic'] ? `${name}.fifo` : name;
+    const isUniqueIn = (stacks: readonly Stack[]): boolean =>
+      stacks
+        .flatMap(({ Resources = {} }) => Object.keys(Resources))
+        .filter((other) => other.startsWith(short) && other.replace(HASH, '') === short).length === 1;
+    const suffix = Properties['FifoQueue'] || Properties['FifoTopic'] ? '.fifo' : '';
+    const shared = this.#shared && /^AWS::(SQS|SNS|Events)::/.test(Type);
+    if (isUniqueIn(this.#stacks) && !shared && short.length <= 64) return { name: short + suffix };
+    const hashed = `${short.slice(-57)}-${digest(stack.name + id).slice(0, 6)}`;
+    const namesakes = this.#stacks.filter(({ name }) => name === stack.name);
+    if (Type === 'AWS::Lambda::Function' && !isUniqueIn(this.#stacks) && isUniqueIn(namesakes))
+      return { name: `${stack.name}-${short}`, alias: hashed };
+    return { name: hashed + suffix };
   }
 }

@@ -1,12 +1,30 @@
 import { randomUUID } from 'node:crypto';
 import { errorText } from '../../shared/core/error-text.ts';
 import { UsageError } from '../../shared/core/errors.ts';
+import type { DriverRow } from '../../shared/core/values.ts';
 import { dialectOf } from '../../shared/testing/database.ts';
 import { runScript, scriptsAt } from '../../shared/testing/migrations/run.ts';
 import type { Cleanup } from '../cleanup.ts';
 import { keepPostgres } from './kept-postgres.ts';
+import type { CreatedDatabase } from './sqlserver.ts';
 
 export type EngineName = 'postgres' | 'sqlserver';
+
+/** A database that the app uses on AWS. */
+export interface AppDatabase {
+  /** Databases on different servers can have the same name. */
+  readonly name: string;
+  /** The Relaybox constructs that keep their tables in it. */
+  readonly services: readonly Service[];
+  /** The names of the functions that use it. */
+  readonly functions: readonly string[];
+}
+
+export interface Service {
+  readonly source: string;
+  readonly stack: string;
+  readonly schema: string | undefined;
+}
 
 /**
  * Creates an empty database and returns its URL. Starts an embedded server unless the environment names one.
@@ -19,13 +37,11 @@ export async function openDatabase(cleanup: Cleanup, engine: EngineName = 'postg
   if (!server) {
     const embedded = keepPostgres();
     cleanup.defer(() => embedded.stop());
-    return (await createPostgresDatabase(await embedded.url, 'app')).url;
+    return (await createDatabase(engine, await embedded.url, 'app')).url;
   }
   // A shared server may host several runs at once.
   const name = `local_${randomUUID().slice(0, 8)}`;
-  const create =
-    engine === 'postgres' ? createPostgresDatabase : (await import('./sqlserver.ts')).createSqlServerDatabase;
-  const { url, drop } = await create(server, name).catch((cause: Error) => {
+  const { url, drop } = await createDatabase(engine, server, name).catch((cause: Error) => {
     throw new Error(
       `Could not create a database on the server that ${variable} points to: ${cause.message}`,
       { cause },
@@ -35,10 +51,20 @@ export async function openDatabase(cleanup: Cleanup, engine: EngineName = 'postg
   return url;
 }
 
-async function createPostgresDatabase(server: string, name: string) {
+/** Creates a database on the server of this URL. The name must need no quotes. */
+export async function createDatabase(
+  engine: EngineName,
+  server: string,
+  name: string,
+): Promise<CreatedDatabase> {
+  if (engine === 'sqlserver')
+    return await (await import('./sqlserver.ts')).createSqlServerDatabase(server, name);
   const url = Object.assign(new URL(server), { pathname: name }).href;
-  await runOnPostgres(server, `CREATE DATABASE ${name}`);
-  return { url, drop: () => runOnPostgres(server, `DROP DATABASE IF EXISTS ${name} WITH (FORCE)`) };
+  await query(engine, server, `CREATE DATABASE ${name}`);
+  return {
+    url,
+    drop: async () => void (await query(engine, server, `DROP DATABASE IF EXISTS ${name} WITH (FORCE)`)),
+  };
 }
 
 /** Runs SQL files and folders as `testRelaybox` does. */
@@ -51,6 +77,8 @@ export async function runSqlFiles(url: string, engine: EngineName, paths: readon
   }
 }
 
-async function runOnPostgres(url: string, sql: string): Promise<void> {
-  await (await dialectOf(url)).inSession(url, (run) => run(sql));
+/** Runs SQL on a connection of its own. */
+export async function query(engine: EngineName, url: string, sql: string): Promise<readonly DriverRow[]> {
+  const database = (await dialectOf(`${engine}:`)).connect(url);
+  return await database.query(sql).finally(() => database.end());
 }

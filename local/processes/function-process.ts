@@ -8,6 +8,8 @@ import type { FunctionError, Invocation, Reply, Wrapped } from './child.ts';
 /** A function as deployed: its code, settings and size. */
 export interface FunctionSpec {
   readonly name: string;
+  /** A second name that invokes it. */
+  readonly alias?: string | undefined;
   /** Path of the module that exports `handler`. */
   readonly entry: string;
   /** The function inherits only a few basic variables from the host. */

@@ -19,6 +19,7 @@ export interface HostOptions {
 export class FunctionHost {
   readonly #options: HostOptions;
   readonly #functions = new Map<string, HostedFunction>();
+  readonly #aliases = new Map<string, HostedFunction>();
 
   constructor(options: HostOptions = {}) {
     this.#options = options;
@@ -28,6 +29,7 @@ export class FunctionHost {
   async add(spec: FunctionSpec): Promise<void> {
     const hosted = new HostedFunction(spec, this.#options);
     this.#functions.set(spec.name, hosted);
+    if (spec.alias) this.#aliases.set(spec.alias, hosted);
     if (!spec.cold) await hosted.warm();
   }
 
@@ -61,7 +63,7 @@ export class FunctionHost {
   }
 
   #get(name: string): HostedFunction {
-    const hosted = this.#functions.get(name);
+    const hosted = this.#functions.get(name) ?? this.#aliases.get(name);
     if (!hosted)
       throw new Error(
         `There is no function named ${name}. Choose one of: ${[...this.#functions.keys()].join(', ')}`,

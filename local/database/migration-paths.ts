@@ -1,0 +1,43 @@
+/** Says which of the paths in `--migrations` belong to which database. */
+import { existsSync } from 'node:fs';
+import { UsageError } from '../../shared/core/errors.ts';
+import type { AppDatabase } from './database.ts';
+
+export interface MigrationPath {
+  readonly path: string;
+  /** A database name, a `source` or a stack. Without one, the path is for every database. */
+  readonly owner?: string;
+}
+
+/**
+ * Reads values of the form `<path>` or `<name>=<path>`.
+ * @throws {UsageError} if a name matches no database
+ */
+export function readMigrationPaths(
+  values: readonly string[],
+  databases: readonly AppDatabase[],
+): MigrationPath[] {
+  const known = [...new Set(databases.flatMap(namesOf))];
+  return values.map((value) => {
+    const [, owner, path = ''] = /^([^=]*)=(.*)$/s.exec(value) ?? [];
+    // A path can contain an equals sign too.
+    if (owner === undefined || existsSync(value)) return { path: value };
+    if (!known.includes(owner)) {
+      throw new UsageError(
+        `--migrations ${value} is not a path, and the app has no database, source or stack named "${owner}". Choose one of: ${known.join(', ')}`,
+      );
+    }
+    if (path === '') throw new UsageError(`--migrations ${value} needs a path after the equals sign.`);
+    return { path, owner };
+  });
+}
+
+/** The paths for these databases, in the order in which they were given. */
+export function pathsFor(databases: readonly AppDatabase[], paths: readonly MigrationPath[]): string[] {
+  const names = databases.flatMap(namesOf);
+  return paths.filter(({ owner }) => owner === undefined || names.includes(owner)).map(({ path }) => path);
+}
+
+function namesOf({ name, services }: AppDatabase): string[] {
+  return [name, ...services.flatMap(({ source, stack }) => [source, stack])];
+}

@@ -1,0 +1,134 @@
+import { randomUUID } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, inject, onTestFinished, test, vi } from 'vitest';
+import { Cleanup } from '../../../local/cleanup.ts';
+import { AppDatabases } from '../../../local/database/app-databases.ts';
+import { type AppDatabase, query } from '../../../local/database/database.ts';
+import { createDatabase, urlAs } from '../../support/database.ts';
+import { scratchFolder } from '../../support/scratch.ts';
+
+const server = inject('postgresUrl');
+const databaseOf = (name: string, source: string, stack: string): AppDatabase => ({
+  name,
+  services: [{ source, stack, schema: undefined }],
+  functions: [],
+});
+const orders = databaseOf('app', 'orders', 'Shop');
+const billing = databaseOf('Money (EU)', 'billing', 'Finance');
+
+/** One start of `relaybox local`. */
+function start(url: string | undefined, ...migrations: string[]) {
+  const cleanup = new Cleanup();
+  onTestFinished(() => cleanup.run());
+  const databases = new AppDatabases(cleanup, { engine: 'postgres', url, migrations });
+  const open = async (...app: AppDatabase[]) => (await databases.open(app)).map((each) => each.url);
+  return { open, stop: () => cleanup.run() };
+}
+
+async function ownDatabase() {
+  const own = await createDatabase();
+  onTestFinished(async () => {
+    const beside = await query(
+      'postgres',
+      server,
+      `SELECT datname FROM pg_database WHERE starts_with(datname, '${own.name.slice(0, 27)}_')`,
+    );
+    for (const { datname } of beside)
+      await query('postgres', server, `DROP DATABASE ${datname} WITH (FORCE)`);
+    await own.drop();
+  });
+  return own;
+}
+
+function creating(table: string, name = `${table}.sql`): string {
+  const file = join(scratchFolder(), name);
+  writeFileSync(file, `CREATE TABLE ${table} ()`);
+  return file;
+}
+
+async function tablesAt(url = ''): Promise<unknown[]> {
+  const rows = await query(
+    'postgres',
+    url,
+    "SELECT tablename FROM pg_tables WHERE schemaname = 'public' ORDER BY 1",
+  );
+  return rows.map(({ tablename }) => tablename);
+}
+
+function warnings(): () => string {
+  const emit = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  onTestFinished(() => emit.mockRestore());
+  return () => emit.mock.calls.map(([text]) => text).join('\n');
+}
+
+test('a path is for the database, source or stack that it names, or else for all', async () => {
+  vi.stubEnv('RELAYBOX_LOCAL_POSTGRES_URL', server);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const paths = [
+    `app=${creating('a')}`,
+    `billing=${creating('b')}`,
+    `Finance=${creating('c')}`,
+    creating('d', 'x=y.sql'),
+  ];
+  const { open, stop } = start(undefined, ...paths);
+  const [first = '', second] = await open(orders, billing);
+  expect([await tablesAt(first), await tablesAt(second)]).toEqual([
+    ['a', 'd'],
+    ['b', 'c', 'd'],
+  ]);
+  await stop();
+  await expect(tablesAt(first)).rejects.toThrow('does not exist');
+});
+
+test.each([
+  [
+    'biling=db',
+    /no database, source or stack named "biling".*app, orders, Shop, Money \(EU\), billing, Finance/,
+  ],
+  ['billing=', /needs a path/],
+])('--migrations %s is refused before a database is made', async (value, reason) => {
+  await expect(start('postgres://127.0.0.1:1/none', value).open(orders, billing)).rejects.toThrow(reason);
+});
+
+test('an app with one database runs on --url itself, and keeps it when a reload adds another', async () => {
+  const { url } = await ownDatabase();
+  const { open } = start(url);
+  expect(await open(orders)).toEqual([url]);
+  const [added, kept] = await open(billing, orders);
+  expect(kept).toBe(url);
+  expect(added).not.toBe(url);
+});
+
+test('the databases beside --url stay, and the next start finds them in any order', async () => {
+  const { url } = await ownDatabase();
+  const paths = [`orders=${creating('a')}`, `billing=${creating('b')}`];
+  const before = start(url, ...paths);
+  const [first, second] = await before.open(orders, billing);
+  await before.stop();
+  const [, ...again] = await start(url, ...paths).open(databaseOf('app', 'mail', 'Mail'), billing, orders);
+  expect(again).toEqual([second, first]);
+  expect([await tablesAt(first), await tablesAt(second), await tablesAt(url)]).toEqual([['a'], ['b'], []]);
+});
+
+test('a database at --url that already has tables stays shared, with a warning', async () => {
+  const { url, pool } = await ownDatabase();
+  await pool.query('CREATE TABLE kept ()');
+  const said = warnings();
+  expect(await start(url, creating('a')).open(orders, billing)).toEqual([url, url]);
+  expect(await tablesAt(url)).toEqual(['a', 'kept']);
+  expect(said()).toMatch(/app \(Shop\) and Money \(EU\) \(Finance\) share .* pass an empty database/);
+});
+
+test('a login that may create neither databases nor schemas still runs the app, with warnings', async () => {
+  const user = `user_${randomUUID().slice(0, 8)}`;
+  onTestFinished(async () => void (await query('postgres', server, `DROP ROLE ${user}`)));
+  const own = await ownDatabase();
+  await own.pool.query(`CREATE ROLE ${user} LOGIN PASSWORD 'p'; GRANT CREATE ON SCHEMA public TO ${user}`);
+  const url = urlAs(own.url, user, 'p');
+  const said = warnings();
+  expect(await start(url, creating('a')).open(orders, billing)).toEqual([url, url]);
+  expect(await tablesAt(url)).toEqual(['a']);
+  expect(said()).toMatch(/Could not create a database.*permission denied/);
+  expect(said()).toContain('the next start repeats them');
+});
