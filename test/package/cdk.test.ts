@@ -17,19 +17,17 @@ function copy(project: string, files: Record<string, string>): void {
     cpSync(`test/package/cdk/${from}.txt`, join(project, to));
 }
 
-// shop.test.ts covers npm.
-it.concurrent.each(['pnpm', 'yarn'])('%s installs it, and the stack synthesises', async (manager) => {
-  const project = join(folder, manager);
+// The shop's tests cover npm and pnpm.
+it.concurrent('yarn installs it, and the stack synthesises', async () => {
+  const project = join(folder, 'yarn');
   copy(project, { 'app.ts': 'app.ts', 'stack.ts': 'stack.ts' });
   // Yarn looks up the packages that aws-cdk-lib bundles, and this one's version is unpublished.
-  const resolutions = manager === 'yarn' ? { '@aws/cloudformation-validate': '1.9.0-beta' } : undefined;
+  const resolutions = { '@aws/cloudformation-validate': '1.9.0-beta' };
   writeFileSync(
     join(project, 'package.json'),
     JSON.stringify({ private: true, type: 'module', resolutions }),
   );
   writeFileSync(join(project, 'cdk.json'), JSON.stringify({ app: 'node app.ts' }));
-  if (manager === 'pnpm')
-    writeFileSync(join(project, 'pnpm-workspace.yaml'), 'allowBuilds:\n  esbuild: true\n');
   const env = {
     PATH: [tools, outsideEnv.PATH].join(delimiter),
     npm_config_registry: (await run('.', ['npm', 'config', 'get', 'registry'])).trim(),
@@ -38,7 +36,7 @@ it.concurrent.each(['pnpm', 'yarn'])('%s installs it, and the stack synthesises'
   };
   await run(
     project,
-    [manager, 'add', `file:${tarball}`, ...pinned('@middy/core', 'aws-cdk-lib', 'constructs', 'esbuild')],
+    ['yarn', 'add', `file:${tarball}`, ...pinned('@middy/core', 'aws-cdk-lib', 'constructs', 'esbuild')],
     env,
   );
   await run(project, synth, env);

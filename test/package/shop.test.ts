@@ -1,9 +1,11 @@
 import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import pg from 'pg';
-import { expect, inject, it } from 'vitest';
-import { local } from '../support/local.ts';
-import { outsideEnv, run } from './outside.ts';
+import { Template } from 'aws-cdk-lib/assertions';
+import { expect, inject, it, onTestFinished } from 'vitest';
+import { query } from '../../local/database/database.ts';
+import { createDatabase } from '../support/database.ts';
+import { run } from './outside.ts';
+import { expectOneInvoiceEach, ORDERS, startShop, warningsOf } from './shop-orders.ts';
 
 const shop = inject('outside').full;
 const bin = (name: string) => join(shop, 'node_modules/.bin', name);
@@ -13,12 +15,6 @@ function edit(file: string, from: string | RegExp, to: string): void {
   const text = readFileSync(join(shop, file), 'utf8');
   expect(text).toMatch(from);
   writeFileSync(join(shop, file), text.replace(from, to));
-}
-
-async function query(url: string, sql: string): Promise<unknown[]> {
-  const client = new pg.Client(url);
-  await client.connect();
-  return (await client.query({ text: sql, rowMode: 'array' }).finally(() => client.end())).rows.flat();
 }
 
 it('the shop passes its tests under node:test, and prints no logs or metrics', async () => {
@@ -44,53 +40,85 @@ it('the shop compiles, and passes the same tests under jest', async () => {
   expect(JSON.parse(output)).toMatchObject({ numPassedTests: 3 });
 });
 
-it('relaybox local shows a bug by its stack, reloads the fix, and runs a repaired message', async () => {
-  edit('functions/invoice.ts', 'payload.cents', 'payload.total.cents');
-  const { says, output, child, ended } = local(
-    ['--migrations', 'db', '--port', '0', '--json'],
-    shop,
-    bin('relaybox'),
-    outsideEnv,
-  );
-  const { http, database, skipped } = JSON.parse((await says(/^\{"http".*\}$/m))[0]);
-  expect(skipped).toEqual([]);
-  const order = (orderId: string, sku: string) => JSON.stringify({ orderId, sku, cents: 500 });
-  const post = async (body: string) => (await fetch(`${http}/orders`, { method: 'POST', body })).status;
-  const relaybox = (...args: string[]) => run(shop, [bin('relaybox'), ...args, '--url', database]);
-  const emails = (id: string) =>
-    expect.poll(() => query(database, `SELECT subject FROM emails WHERE order_id = '${id}' ORDER BY 1`), {
-      timeout: 120_000,
-      interval: 300,
-    });
+it("the shop's stacks have no warning, and its functions wait for their service's migrations", async () => {
+  await run(shop, [bin('cdk'), 'synth', '--quiet', '--no-notices', '--strict', '**']);
+  const waiting = globSync('cdk.out/assembly-Staging/*.template.json', { cwd: shop }).flatMap((file) => {
+    // This also throws on a circular dependency.
+    const template = Template.fromString(readFileSync(join(shop, file), 'utf8'));
+    return Object.entries(template.findResources('AWS::Lambda::Function'))
+      .filter(([, { DependsOn = [] }]) => DependsOn.some((id: string) => id.startsWith('Migrations')))
+      .map(([id]) => id.slice(0, -8));
+  });
+  expect(waiting.sort()).toEqual(['PlaceOrder', 'RelayboxChargeFunction', 'RelayboxPaymentsFunction']);
+});
 
-  expect(await post(order('A1', 'tea'))).toBe(202);
+it(`under npm, ${ORDERS} orders pass both services and get one invoice each, and a restart warns of nothing`, async () => {
+  const own = await createDatabase();
+  onTestFinished(() => own.drop());
+  const args = ['--app', 'cdk.out', '--no-watch', '--url', own.url];
+  const first = await startShop(shop, ...args);
+  for (const stack of ['Staging-Orders', 'Staging-Billing', 'Production-Orders', 'Production-Billing']) {
+    const name = new URL(first.urlOf(stack)).pathname.slice(1);
+    onTestFinished(async () => void (await own.pool.query(`DROP DATABASE ${name} WITH (FORCE)`)));
+  }
+  // The resource that creates each service's database on AWS.
+  expect(first.skipped).toEqual(['Custom::AWS']);
+  await expectOneInvoiceEach(first);
+  await first.stop();
+
+  const second = await startShop(
+    shop,
+    ...args,
+    '--migrations',
+    'orders=orders/drizzle',
+    'billing=billing/drizzle',
+  );
+  expect(await second.order('later', 'good')).toBe(202);
+  await second
+    .eventually('Staging-Orders', "SELECT count(*)::int FROM orders WHERE status = 'paid'")
+    .toEqual([ORDERS + 1]);
+  for (const stack of ['Staging-Orders', 'Staging-Billing'])
+    expect(await run(shop, [bin('relaybox'), 'doctor', '--url', second.urlOf(stack)])).not.toMatch(
+      /deployment/i,
+    );
+  await second.stop();
+  expect(warningsOf(second)).toEqual([]);
+});
+
+it('relaybox local shows a bug by its stack, reloads the fix, and runs a repaired message', async () => {
+  edit('billing/charge.ts', 'payload.cents', 'payload.total.cents');
+  const { says, output, order, eventually, column, urlOf, stop } = await startShop(shop);
+  const relaybox = (...args: string[]) =>
+    run(shop, [bin('relaybox'), ...args, '--url', urlOf('Staging-Billing')]);
+  const status = (id: string) => eventually('Staging-Orders', `SELECT status FROM orders WHERE id = '${id}'`);
+
+  expect(await order('A1', 'good')).toBe(202);
   const [, retriedId = '', frame] = await says(/reading 'cents'\) \(id (\S+)\)\nTypeError\n(.*)/);
-  const file = join(shop, 'functions/invoice.ts');
+  const file = join(shop, 'billing/charge.ts');
   const line =
     readFileSync(file, 'utf8')
       .split('\n')
       .findIndex((text) => text.includes('.total')) + 1;
   expect(frame).toContain(`${file}:${line}:`);
   // Paused, so that a slow synth cannot use up the retries.
-  await relaybox('pause', '--type', 'stock.reserved', '--for', '1h', '--reason', 'bug');
-  edit('functions/invoice.ts', 'payload.total.cents', 'payload.cents');
+  await relaybox('pause', '--type', 'order.placed', '--for', '1h', '--reason', 'bug');
+  edit('billing/charge.ts', 'payload.total.cents', 'payload.cents');
   expect(await relaybox('show', retriedId)).toContain(`${file}:${line}:`);
   await says(/Reloaded/);
-  await relaybox('resume', '--type', 'stock.reserved');
-  await emails('A1').toEqual(['On its way']);
+  await relaybox('resume', '--type', 'order.placed');
+  await status('A1').toEqual(['paid']);
 
-  expect(await post(order('A2', 'tee'))).toBe(202);
-  const [, failedId = ''] = await says(/ERROR .* We only sell tea \(id (\S+)\)/);
-  await emails('A2').toEqual(['We only sell tea']);
-  writeFileSync(join(shop, 'fixed.json'), order('A2', 'tea'));
-  await relaybox('requeue', failedId, '--payload', 'fixed.json', '--reason', 'typo', '--yes');
-  await emails('A2').toEqual(['On its way', 'We only sell tea']);
-  expect(await query(database, 'SELECT order_id FROM invoices ORDER BY 1')).toEqual(['A1', 'A2']);
+  expect(await order('A2', 'expired')).toBe(202);
+  const [, failedId = ''] = await says(/ERROR .* The card has expired \(id (\S+)\)/);
+  await status('A2').toEqual(['refused']);
+  writeFileSync(join(shop, 'fixed.json'), JSON.stringify({ orderId: 'A2', cents: 500, card: 'good' }));
+  await relaybox('requeue', failedId, '--payload', 'fixed.json', '--reason', 'new card', '--yes');
+  await status('A2').toEqual(['paid']);
+  expect(await column('Staging-Billing', 'SELECT order_id FROM invoices ORDER BY 1')).toEqual(['A1', 'A2']);
   expect(output.text).not.toMatch(/migration step|node_modules|RelayboxWarning/);
 
-  child.kill('SIGINT');
-  expect(await ended).toBe(0);
-  await expect(query(database, 'SELECT 1')).rejects.toThrow('ECONNREFUSED');
+  await stop();
+  await expect(query('postgres', urlOf('Staging-Billing'), 'SELECT 1')).rejects.toThrow('ECONNREFUSED');
 
   const bundled = globSync('cdk.out/asset.*/index.mjs.map', { cwd: shop }).flatMap(
     (map) => JSON.parse(readFileSync(join(shop, map), 'utf8')).sources,

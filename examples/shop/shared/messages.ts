@@ -1,12 +1,11 @@
 import { defineMessages } from 'relaybox';
 import { z } from 'zod';
 
-export const Order = z.object({ orderId: z.string(), sku: z.string(), cents: z.number().int() });
+export const Order = z.object({ orderId: z.string(), cents: z.number().int().positive(), card: z.string() });
 
+/** The contract between the services. */
 export const messages = defineMessages({
-  'order.placed': { destination: 'orders', schema: Order, partitionKey: ({ orderId }) => orderId },
-  'stock.reserved': { destination: 'orders', schema: Order },
-  'invoice.created': { destination: 'orders', schema: Order },
-  'order.shipped': { destination: 'events', schema: Order },
-  'order.refused': { destination: 'events', schema: Order.extend({ reason: z.string() }) },
+  'order.placed': { destination: 'events', schema: Order },
+  'invoice.created': { destination: 'events', schema: Order.pick({ orderId: true }) },
+  'payment.refused': { destination: 'events', schema: Order.pick({ orderId: true }) },
 });

@@ -1,43 +1,36 @@
 import assert from 'node:assert/strict';
-import { after, beforeEach, test } from 'node:test';
+import { after, test } from 'node:test';
 import { testRelaybox } from 'relaybox/testing';
-import { handler as email } from '../functions/email.ts';
-import { handler as invoice } from '../functions/invoice.ts';
-import { handler as placeOrder } from '../functions/place-order.ts';
-import { handler as reserve } from '../functions/reserve.ts';
-import { handler as ship } from '../functions/ship.ts';
-import { messages } from '../messages.ts';
+import { handler as charge } from '../billing/charge.ts';
+import { handler as placeOrder } from '../orders/place-order.ts';
+import { handler as recordPayment } from '../orders/record-payment.ts';
+import { messages } from '../shared/messages.ts';
 
-const box = await testRelaybox({ messages, migrations: 'db', tables: { schema: 'relaybox' } });
-const order = { orderId: 'A1', sku: 'tea', cents: 500 };
-const routes = {
-  handlers: [reserve, invoice, ship],
-  consumers: [{ handler: email, destinations: ['events'] }],
-};
+const tables = { schema: 'relaybox' };
+const orders = await testRelaybox({ messages, tables, migrations: 'orders/drizzle' });
+const billing = await testRelaybox({ messages, tables, migrations: 'billing/drizzle' });
 
-after(() => box.close());
-beforeEach(async () => {
-  await box.reset();
-  await box.query('TRUNCATE orders, invoices, emails');
+after(() => Promise.all([orders.close(), billing.close()]));
+
+test('an order is announced, and is paid once billing answers', async () => {
+  const order = { orderId: 'A1', cents: 500, card: 'good' };
+  await placeOrder({ body: JSON.stringify(order) }, orders.context());
+  assert.deepEqual((await orders.added('order.placed'))[0]?.payload, order);
+  await orders.deliver(recordPayment, 'invoice.created', { orderId: 'A1' });
+  assert.deepEqual(await orders.query('SELECT status FROM orders'), [{ status: 'paid' }]);
 });
 
-test('an order is invoiced and shipped', async () => {
-  await placeOrder({ body: JSON.stringify(order) }, box.context());
-  await box.runUntilIdle(routes);
-  assert.deepEqual(await box.query('SELECT status FROM orders'), [{ status: 'shipped' }]);
-  assert.deepEqual(await box.query('SELECT subject FROM emails'), [{ subject: 'On its way' }]);
+test('an order that fails once and arrives twice gets one invoice', async () => {
+  const order = { orderId: 'A2', cents: 500, card: 'flaky' };
+  assert.equal((await billing.deliver(charge, 'order.placed', order, { id: 'm1' })).outcome, 'retrying');
+  await billing.advance('1m');
+  await billing.runUntilIdle({ handlers: [charge] });
+  assert.equal((await billing.deliver(charge, 'order.placed', order, { id: 'm1' })).outcome, 'duplicate');
+  assert.deepEqual(await billing.query('SELECT order_id FROM invoices'), [{ order_id: 'A2' }]);
 });
 
-test('a refused order gets an email with the reason', async () => {
-  await placeOrder({ body: JSON.stringify({ ...order, sku: 'coffee' }) }, box.context());
-  await box.runUntilIdle(routes);
-  assert.deepEqual(await box.query('SELECT status FROM orders'), [{ status: 'refused' }]);
-  assert.deepEqual(await box.query('SELECT subject FROM emails'), [{ subject: 'We only sell tea' }]);
-});
-
-test('a repeated message writes one invoice', async () => {
-  await box.deliver(invoice, 'stock.reserved', order, { id: 'm1' });
-  const { outcome } = await box.deliver(invoice, 'stock.reserved', order, { id: 'm1' });
-  assert.equal(outcome, 'duplicate');
-  assert.deepEqual(await box.query('SELECT cents FROM invoices'), [{ cents: 500 }]);
+test('an expired card is refused', async () => {
+  await billing.deliver(charge, 'order.placed', { orderId: 'A3', cents: 500, card: 'expired' });
+  await billing.runUntilIdle({ handlers: [charge] });
+  assert.deepEqual((await billing.added('payment.refused'))[0]?.payload, { orderId: 'A3' });
 });

@@ -1,0 +1,29 @@
+import { drizzle } from 'drizzle-orm/node-postgres';
+import { inboxHandler, Rejected } from 'relaybox/postgres/lambda';
+import { messages, Order } from '../shared/messages.ts';
+import { invoices } from './tables.ts';
+
+export const handler = inboxHandler(
+  {
+    messages,
+    messageType: 'order.placed',
+    async onFailed({ payload }, { outbox }) {
+      await outbox.add({
+        messageType: 'payment.refused',
+        payload: { orderId: Order.parse(payload).orderId },
+      });
+    },
+  },
+  async ({ payload, attempt }, { tx, outbox }) => {
+    await drizzle(tx).insert(invoices).values({ orderId: payload.orderId, cents: payload.cents });
+    await outbox.add({ messageType: 'invoice.created', payload: { orderId: payload.orderId } });
+    // If the payment fails, the invoice and its message roll back.
+    pay(payload.card, attempt);
+  },
+);
+
+/** Plays the payment provider. A real call can repeat, so it needs the order's id as its idempotency key. */
+function pay(card: string, attempt: number): void {
+  if (card === 'expired') throw new Rejected('The card has expired');
+  if (card === 'flaky' && attempt === 1) throw new Error('The payment timed out');
+}

@@ -1,0 +1,13 @@
+import type { Construct } from 'constructs';
+import type { PlatformStack } from '../shared/platform-stack.ts';
+import { ServiceStack } from '../shared/service-stack.ts';
+
+export class BillingStack extends ServiceStack {
+  constructor(scope: Construct, id: string, platform: PlatformStack) {
+    const messageTypes = ['order.placed'];
+    super(scope, id, { platform, name: 'billing', receives: { source: 'orders', messageTypes } });
+
+    const charge = this.relaybox.addHandler('Charge', { messageTypes, entry: 'billing/charge.ts' });
+    this.migrations.executeBefore(charge.function);
+  }
+}

@@ -1,0 +1,27 @@
+import { Duration, aws_lambda as lambda } from 'aws-cdk-lib';
+import type { Construct } from 'constructs';
+import { handlerCode } from 'relaybox/cdk';
+import type { PlatformStack } from '../shared/platform-stack.ts';
+import { ServiceStack } from '../shared/service-stack.ts';
+
+export class OrdersStack extends ServiceStack {
+  constructor(scope: Construct, id: string, platform: PlatformStack) {
+    const messageTypes = ['invoice.created', 'payment.refused'];
+    super(scope, id, { platform, name: 'orders', receives: { source: 'billing', messageTypes } });
+
+    const placeOrder = new lambda.Function(this, 'PlaceOrder', {
+      code: handlerCode('orders/place-order.ts'),
+      handler: 'index.handler',
+      runtime: lambda.Runtime.NODEJS_24_X,
+      memorySize: 512,
+      timeout: Duration.seconds(25),
+      ...this.relaybox.network.placement,
+    });
+    // On AWS, a caller must sign its request with IAM.
+    placeOrder.addFunctionUrl();
+    this.relaybox.grantProduce(placeOrder, { maxConcurrency: 10, connections: 1 });
+
+    const record = this.relaybox.addHandler('Payments', { messageTypes, entry: 'orders/record-payment.ts' });
+    this.migrations.executeBefore(placeOrder, record.function);
+  }
+}

@@ -1,0 +1,7 @@
+import { integer, pgTable, text } from 'drizzle-orm/pg-core';
+
+export const orders = pgTable('orders', {
+  id: text().primaryKey(),
+  cents: integer().notNull(),
+  status: text({ enum: ['placed', 'paid', 'refused'] }).notNull(),
+});

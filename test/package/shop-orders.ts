@@ -1,0 +1,73 @@
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { type AppDatabase, query } from '../../local/database/database.ts';
+import { local } from '../support/local.ts';
+import { outsideEnv } from './outside.ts';
+
+/** `RELAYBOX_TEST_ORDERS=200` runs the job at its full size. */
+export const ORDERS = Number(process.env['RELAYBOX_TEST_ORDERS'] ?? 24);
+
+interface Addresses {
+  readonly http: string;
+  readonly databases: readonly (AppDatabase & { readonly url: string })[];
+  readonly skipped: readonly string[];
+}
+
+export type RunningShop = Awaited<ReturnType<typeof startShop>>;
+
+/** Starts `relaybox local` in a copy of `examples/shop`. Orders go to the stage `Staging`. */
+export async function startShop(project: string, ...args: string[]) {
+  const main = join(project, 'node_modules/relaybox/dist/cli/main.js');
+  const run = local(['--port', '0', '--json', ...args], project, main, outsideEnv);
+  const { http, databases, skipped }: Addresses = JSON.parse((await run.says(/^\{"http".*\}$/m))[0]);
+  const urlOf = (stack: string): string =>
+    databases.find(({ services }) => services[0]?.stack === stack)?.url ?? `no database for ${stack}`;
+  const column = async (stack: string, sql: string): Promise<unknown[]> =>
+    (await query('postgres', urlOf(stack), sql)).flatMap(Object.values);
+  return {
+    ...run,
+    skipped,
+    urlOf,
+    column,
+    eventually: (stack: string, sql: string) =>
+      expect.poll(() => column(stack, sql), { timeout: 300_000, interval: 300 }),
+    async order(orderId: string, card: string): Promise<number> {
+      const body = JSON.stringify({ orderId, cents: 500, card });
+      return (await fetch(`${http}/Staging-Orders-PlaceOrder`, { method: 'POST', body })).status;
+    },
+    async stop(): Promise<void> {
+      run.child.kill('SIGINT');
+      expect(await run.ended).toBe(0);
+    },
+  };
+}
+
+/** Sends all orders at once. Every third one's first payment fails, and each must get exactly one invoice. */
+export async function expectOneInvoiceEach(shop: RunningShop): Promise<void> {
+  const ids = Array.from({ length: ORDERS }, (_, index) => String(index + 1).padStart(6, '0'));
+  const isFlaky = (id: string): boolean => Number(id) % 3 === 0;
+  const began = performance.now();
+  const statuses = await Promise.all(ids.map((id) => shop.order(id, isFlaky(id) ? 'flaky' : 'good')));
+  expect(statuses).toEqual(ids.map(() => 202));
+  await shop
+    .eventually('Staging-Orders', "SELECT id FROM orders WHERE status = 'paid' ORDER BY 1")
+    .toEqual(ids);
+  const seconds = (performance.now() - began) / 1000;
+
+  expect(await shop.column('Staging-Billing', 'SELECT order_id FROM invoices ORDER BY 1')).toEqual(ids);
+  const retried = await shop.column(
+    'Staging-Billing',
+    "SELECT payload::json ->> 'orderId' FROM relaybox.inbox_messages WHERE attempts::text LIKE '%timed out%' ORDER BY 1",
+  );
+  expect(retried).toEqual(ids.filter(isFlaky));
+  for (const stack of ['Production-Orders', 'Production-Billing'])
+    expect(await shop.column(stack, 'SELECT id FROM relaybox.inbox_messages')).toEqual([]);
+  expect(warningsOf(shop).filter((line) => !line.includes('The payment timed out'))).toEqual([]);
+  console.log(
+    `${ids.length} orders were paid in ${seconds.toFixed(1)} s, ${retried.length} of them at the second attempt.`,
+  );
+}
+
+export function warningsOf({ output }: RunningShop): string[] {
+  return output.text.match(/^.*(?:WARN|ERROR|FAILED|Warning|no rule matches).*$/gm) ?? [];
+}
