@@ -46,8 +46,13 @@ export function entriesAt(path: string): Entry[] {
 function drizzleTime(file: string): number | undefined {
   const journal = join(dirname(file), 'meta/_journal.json');
   if (!existsSync(journal)) return undefined;
-  const { entries } = readInput(journal, Journal, readJsonFile(journal));
-  return entries.find(({ tag }) => `${tag}.sql` === basename(file))?.when;
+  try {
+    const { entries } = readInput(journal, Journal, readJsonFile(journal));
+    return entries.find(({ tag }) => `${tag}.sql` === basename(file))?.when;
+  } catch (error) {
+    warnOnce(`The migrations in ${dirname(file)} run as plain SQL files. ${Object(error).message}`);
+    return undefined;
+  }
 }
 
 /** The entries that have not run on this database. */

@@ -2,7 +2,7 @@ import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { migrate as drizzleMigrate } from 'drizzle-orm/node-postgres/migrator';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { migrate } from '../../../local/database/migrations.ts';
 import { createDatabase } from '../../support/database.ts';
 import { scratchFolder } from '../../support/scratch.ts';
@@ -72,6 +72,16 @@ test("a Drizzle folder shares its history with Drizzle's own migrator", async ()
   await byDrizzle();
   await start();
   expect(await prices()).toEqual([100]);
+});
+
+test('a Drizzle folder with a broken journal runs as plain files, with a warning', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  onTestFinished(() => warn.mockRestore());
+  const { start, prices } = await project({ '0000_a.sql': CREATE, 'meta/_journal.json': '<<<<<<< HEAD' });
+  await start();
+  await start();
+  expect(await prices()).toEqual([1]);
+  expect(warn.mock.calls[0]?.[0]).toContain('_journal.json is not valid JSON');
 });
 
 test('a file that was changed after it ran is refused with advice', async () => {
