@@ -19,6 +19,8 @@ export type Request<Command extends Name> = { readonly command: Command } & Read
 
 /** A database, or the deployed function in front of one. */
 export interface Target {
+  /** The schema that the options name, or that the search has found. A function uses its own. */
+  readonly schema?: string | undefined;
   ask<Command extends Name>(request: Request<Command>): Promise<Responses[Command]>;
 }
 
@@ -27,8 +29,9 @@ export async function withTargetOf<T>(
   options: TargetOptions,
   work: (target: Target) => Promise<T>,
 ): Promise<T> {
-  const through = (send: (request: unknown) => Promise<unknown>) =>
+  const through = (send: (request: unknown) => Promise<unknown>, schema?: string) =>
     work({
+      schema,
       async ask<Command extends Name>(request: Request<Command>) {
         if (isReadOnly(options)) refuseChange(request);
         const signed = recordsAuthor(request.command) ? { by: options.by ?? whoAmI(), ...request } : request;
@@ -49,7 +52,7 @@ export async function withTargetOf<T>(
       const answer = await operate(operations, request, { logger });
       if (['doctor', 'health'].includes(answer.command)) completeAdvice(JSON.stringify(answer), found);
       return answer;
-    });
+    }, options.schema ?? found);
   return await withDatabase({ ...options, ...defined({ schema: found }) }, direct).catch((error: unknown) => {
     completeAdvice(errorText(error), found);
     throw error;

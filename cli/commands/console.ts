@@ -42,7 +42,7 @@ async function run(target: Target, options: ConsoleOptions): Promise<undefined> 
   });
   // The first Ctrl-C waits for requests in progress. A second one ends the process at once.
   const stopped = new Promise((resolve) => process.once('SIGINT', resolve).once('SIGTERM', resolve));
-  const { url, idle, end } = await startConsole(target, aboutOf(options), { port, idleSeconds });
+  const { url, idle, end } = await startConsole(target, aboutOf(options, target), { port, idleSeconds });
   print({ answer: { url }, text: url }, options);
   if (!json) remark('The link works only once. Press Ctrl-C to stop the console.');
   if (options.open && !json && process.stdout.isTTY) openBrowser(url);
@@ -50,14 +50,14 @@ async function run(target: Target, options: ConsoleOptions): Promise<undefined> 
   await end();
 }
 
-function aboutOf(options: ConsoleOptions): About {
+function aboutOf(options: ConsoleOptions, { schema }: Target): About {
   const { by = whoAmI(), traceUrl = X_RAY, url = '' } = options;
   const common = { by, traceUrl, readOnly: isReadOnly(options) };
   if (useFunction(options)) return { ...common, where: `function ${options.function}`, kind: 'function' };
   const parsed = URL.parse(url);
-  return {
-    ...common,
-    where: parsed ? `${parsed.protocol}//${parsed.host}${parsed.pathname}` : withoutSecrets(url),
-    kind: 'database',
-  };
+  const database = parsed ? `${parsed.protocol}//${parsed.host}${parsed.pathname}` : withoutSecrets(url);
+  const name = parsed?.pathname.slice(1);
+  // These tell one service from another, and a narrow header cuts off the end.
+  const where = schema === undefined ? database : `${name ? `${name}, ` : ''}schema ${schema} · ${database}`;
+  return { ...common, where, kind: 'database' };
 }

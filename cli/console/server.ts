@@ -11,7 +11,7 @@ import { answerRequest } from './requests.ts';
 
 /** The page's settings. */
 export interface About {
-  /** The database or function, without credentials. */
+  /** The database and its schema, or the function. It has no credentials. */
   readonly where: string;
   /** A function wakes the relay and the handlers after a change. With a database, they wait for their sweep. */
   readonly kind: 'database' | 'function';

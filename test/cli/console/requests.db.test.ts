@@ -175,6 +175,21 @@ describe('the command', () => {
     expect(await code).toBe(0);
   });
 
+  it('names the schema that it was given or has found', async () => {
+    const other = await engine.createEmpty();
+    try {
+      await cli(['migrate', '--url', other.url, '--schema', 'billing']);
+      for (const given of [[], ['--schema', 'billing']]) {
+        const own = await startConsoleProcess(['--url', other.url, ...given]);
+        const inside = await enter(own);
+        const about = await inside.get(`${inside.base}about`).finally(() => own.stop());
+        expect(about.body).toContain(`"where":"${new URL(other.url).pathname.slice(1)}, schema billing`);
+      }
+    } finally {
+      await other.drop();
+    }
+  });
+
   it('sends the same requests to a deployed function', async () => {
     const lambda = await fakeLambda(async (_name, payload) => await operate(db.operations, payload));
     const own = await startConsoleProcess(['--function', 'orders-maintain'], lambda.env);
