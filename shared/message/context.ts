@@ -1,4 +1,4 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { unsendable } from '../core/text.ts';
 import { names } from './envelope/names.ts';
 import { hopsOf } from './hops.ts';
@@ -14,11 +14,35 @@ export interface MessageContext {
 /** The inherited headers and their limits. The last two are the sizes that W3C requires everyone to pass on. */
 const INHERITED = { traceparent: 64, tracestate: 512, baggage: 8_192 };
 
-const storage = new AsyncLocalStorage<MessageContext>();
+/** One call of a handler. */
+interface Handling {
+  readonly context: MessageContext;
+  /** The whole async context at its start, which includes its span and its invocation's deadline. */
+  start?: AsyncResource;
+}
+
+const storage = new AsyncLocalStorage<Handling>();
 
 /** Runs a handler so that `outbox.add` knows which message caused the new ones. */
 export function withMessageContext<Result>(context: MessageContext, work: () => Result): Result {
-  return storage.run(context, work);
+  const handling: Handling = { context };
+  return storage.run(handling, () => {
+    handling.start = new AsyncResource('RelayboxHandler');
+    return work();
+  });
+}
+
+/**
+ * Ties a tool to the message that is being handled now. A limiter may start a task in another message's context, and the
+ * returned function then runs `work` in this one's. Work in no message's context stays there, and starts a new chain.
+ */
+export function tieToMessage(): <Result>(work: () => Result) => Result {
+  const own = storage.getStore();
+  return (work) => {
+    const current = storage.getStore();
+    const foreign = current !== undefined && current !== own;
+    return foreign && own?.start ? own.start.runInAsyncScope(work) : work();
+  };
 }
 
 /** What a batch passes on to the messages it adds: its highest hop count, and the trace and correlation id if all messages agree on them. */
@@ -38,7 +62,7 @@ export function commonContext(
 
 /** What a new message inherits. Oversized or unsendable values are left out, or a sender could make every `add` fail. */
 export function inherited(): MessageContext {
-  const context = storage.getStore();
+  const context = storage.getStore()?.context;
   if (context === undefined) return { headers: {} };
   const headers: Record<string, string> = { [names.hops]: String(hopsOf(context.headers) + 1) };
   for (const [name, limit] of Object.entries(INHERITED)) {

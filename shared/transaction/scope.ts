@@ -1,4 +1,5 @@
 import { TransactionError } from '../core/errors.ts';
+import { tieToMessage } from '../message/context.ts';
 import type { Transaction } from './transaction.ts';
 
 const JOINED_FAILED =
@@ -20,6 +21,7 @@ export class TransactionScope<Tx> {
   /** Called when the scope closes. Set by the calls that join it. */
   onClose: (() => void) | undefined;
   readonly #transaction: () => Transaction<Tx> | Promise<Transaction<Tx>>;
+  readonly #inOwnContext = tieToMessage();
   readonly #pending = new Set<Promise<unknown>>();
   #last: Promise<unknown> = Promise.resolve();
   #closed: string | undefined;
@@ -58,7 +60,7 @@ export class TransactionScope<Tx> {
     this.assertOpen();
     if (this.#problem !== undefined) throw notCommitted(this.#problem);
     this.#current = transaction;
-    return await work(transaction);
+    return await this.#inOwnContext(() => work(transaction));
   }
 
   /** Starts `work` when all earlier work has ended. A connection runs one statement at a time. */

@@ -34,6 +34,8 @@ interface Borrower {
   readonly closing: AbortController;
   /** Resolves when its invocation has ended. */
   readonly ended?: Promise<void>;
+  /** Set once it has returned its pools. */
+  done?: true;
 }
 
 const pools = new Set<Pool>();
@@ -78,7 +80,9 @@ function shared<Connections extends Closable>(
 }
 
 function borrow(key: string, open: () => Closable): Closable {
-  const borrower = borrowers.getStore() ?? outside;
+  const current = borrowers.getStore() ?? outside;
+  // A limiter can keep an invocation's context alive. A pool that it borrowed now would never be returned.
+  const borrower = current.done && !current.pools.has(key) ? outside : current;
   const own = borrower.pools.get(key);
   if (own) return own.connections;
   const free = [...pools].find((pool) => pool.key === key && pool.borrower === undefined);
@@ -96,6 +100,7 @@ export async function withOwnPools<Result>(work: (closed: AbortSignal) => Promis
   try {
     return await borrowers.run(borrower, work, borrower.closing.signal);
   } finally {
+    borrower.done = true;
     for (const pool of pools) {
       if (pool.borrower === borrower) Object.assign(pool, { borrower: undefined, returned: instant() });
       else if (pool.borrower === undefined && since(pool.returned) > SPARE_MS) void close(pool);

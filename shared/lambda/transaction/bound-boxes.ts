@@ -4,6 +4,7 @@ import { type AddedRow, AddReport } from '../../inbox/add/report.ts';
 import type { FullInboxStore } from '../../inbox/store/store.ts';
 import type { Add } from '../../message/add.ts';
 import type { Catalogue } from '../../message/catalogue.ts';
+import { tieToMessage } from '../../message/context.ts';
 import type { NewInboxMessage, NewInboxMessageOf } from '../../message/inbox-message.ts';
 import { laneLabel } from '../../operations/format.ts';
 import type { InboxWakers } from '../../publish/inbox-wakers.ts';
@@ -61,6 +62,7 @@ export function bindInbox(
 ): { readonly inbox: BoundInbox; committed(): Promise<void> } {
   const added: AddedRow[] = [];
   const report = new AddReport(telemetry, (row) => wakerOf(row, wakers) !== undefined);
+  const inOwnContext = tieToMessage();
   const adding: AddOptions = {
     ...options,
     added: ({ consumer, source, externalMessageId, messageType, failedReason }) =>
@@ -70,7 +72,8 @@ export function bindInbox(
   };
   return {
     inbox: {
-      add: async (given: NewInboxMessage) => await addToInbox(insert, notTx(given), adding),
+      add: async (given: NewInboxMessage) =>
+        await inOwnContext(() => addToInbox(insert, notTx(given), adding)),
     } as BoundInbox,
     async committed() {
       for (const row of added) report.added(row);

@@ -4,6 +4,7 @@ import type { Telemetry } from '../../core/telemetry.ts';
 import { pointsToSchema } from '../../inbox/store/database-errors.ts';
 import type { Add } from '../../message/add.ts';
 import type { Catalogue, NewMessageOf } from '../../message/catalogue.ts';
+import { tieToMessage } from '../../message/context.ts';
 import type { CancelResult, NewMessage } from '../../message/message.ts';
 import { createOutbox, type FullOutbox, type ProducerOptions } from '../../outbox/producer.ts';
 import { producerFromEnvironment } from '../../outbox/producer-environment.ts';
@@ -37,6 +38,7 @@ export function bindOutbox<Tx>(
   const executor: SqlExecutor = {
     query: (text, values) => scope.use(({ executor }) => executor.query(text, values).catch(explain)),
   };
+  const inOwnContext = tieToMessage();
   let producer: FullOutbox<SqlExecutor> | undefined;
 
   /** A producer does not check the schema at its start, so look for a missing table or grant now. */
@@ -55,7 +57,7 @@ export function bindOutbox<Tx>(
       });
       return use(producer);
     }
-    return nesting.run(BARE, { writes: () => true, ours: true, send });
+    return nesting.run(BARE, { writes: () => true, ours: true, send: () => inOwnContext(send) });
   }
 
   return {

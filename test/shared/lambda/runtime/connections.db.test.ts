@@ -1,9 +1,11 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import middy from '@middy/core';
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
 import { inboxHandlerFor } from '../../../../shared/lambda/functions/inbox-handler.ts';
 import { sqsConsumerFor } from '../../../../shared/lambda/functions/sqs-consumer.ts';
 import { transactionalFor } from '../../../../shared/lambda/functions/transactional.ts';
-import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
+import { withTransactionFor } from '../../../../shared/lambda/functions/with-transaction.ts';
+import { closeConnections, withOwnPools } from '../../../../shared/lambda/runtime/connections.ts';
 import { lambdaContext, sqsEvent } from '../../../../shared/testing/events.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
@@ -84,4 +86,17 @@ test('a run whose connections are closed ends without waiting for its deadline',
   );
   await Promise.allSettled([closing({}, lambdaContext({ timeoutSeconds: 900 }))]);
   expect(calls).toBe(1);
+});
+
+test('work in the context of invocations that have ended shares one pool', async ({ onTestFinished }) => {
+  const proxy = await tcpProxy(db.url);
+  onTestFinished(proxy.close);
+  const withTransaction = withTransactionFor(lambdaEngine);
+  for (let round = 0; round < 3; round++) {
+    const inEndedInvocation = await withOwnPools(async () => AsyncLocalStorage.snapshot());
+    await inEndedInvocation(() =>
+      withTransaction(({ tx }) => db.effects.write(tx, 'a'), { settings: settingsAt(proxy.url) }),
+    );
+  }
+  expect(proxy.connections()).toBe(1);
 });
