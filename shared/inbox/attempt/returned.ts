@@ -38,7 +38,7 @@ export function refuseWrongReturn(returned: unknown): void {
       `The handler returned a response with statusCode ${(returned as Fields)['statusCode']}, but return values are ignored. To retry the message, throw an error.`,
     );
   }
-  if (Array.isArray(returned)) refuseFailedResults(returned);
+  if (Array.isArray(returned)) refuseFailedResults(returned, returned.some(isFulfilled));
   const shape = failureShape(returned);
   if (shape !== undefined)
     warnOnce(
@@ -48,20 +48,24 @@ export function refuseWrongReturn(returned: unknown): void {
 
 /** A batch handler may look as if it could answer for each message, as with `messages.map(async …)`. */
 export function refuseWrongResults(returned: unknown): void {
-  if (!Array.isArray(returned) || !returned.some(isThenable)) return;
-  // An unhandled rejection of one of them would end the process.
-  void Promise.allSettled(returned.filter(types.isPromise));
-  throw new WrongReturn(
-    'The handler returned an array of promises. Await them, for example with Promise.all.',
-  );
+  if (!Array.isArray(returned)) return;
+  if (returned.some(isThenable)) {
+    // An unhandled rejection of one of them would end the process.
+    void Promise.allSettled(returned.filter(types.isPromise));
+    throw new WrongReturn(
+      'The handler returned an array of promises. Await them, for example with Promise.all.',
+    );
+  }
+  // Halving ends with a list of one rejection, which has no fulfilled result beside it.
+  const allSettled = returned.every((result) => isFulfilled(result) || isRejected(result));
+  refuseFailedResults(returned, allSettled);
 }
 
-function refuseFailedResults(results: readonly unknown[]): void {
-  // A row may have a `status` and a `reason` too, so a reason that is no error needs the whole list to vouch for it.
-  const allSettled = results.every(isSettledResult);
+/** @param settled the list is known to come from `Promise.allSettled`. Otherwise `{ status, reason }` may be a row. */
+function refuseFailedResults(results: readonly unknown[], settled: boolean): void {
   for (const result of results) {
     const { status, reason } = Object(result);
-    const rejected = status === 'rejected' && (allSettled || isError(reason));
+    const rejected = status === 'rejected' && (isError(reason) || (settled && isRejected(result)));
     if (!rejected && !isError(result)) continue;
     throw new WrongReturn(
       'The handler returned an error among its results. To retry its message, throw it.',
@@ -72,10 +76,14 @@ function refuseFailedResults(results: readonly unknown[]): void {
   }
 }
 
-function isSettledResult(result: unknown): boolean {
-  const { status } = Object(result);
-  if (status !== 'fulfilled' && status !== 'rejected') return false;
-  return (
-    Object.keys(Object(result)).sort().join() === (status === 'rejected' ? 'reason,status' : 'status,value')
-  );
+function isFulfilled(result: unknown): boolean {
+  return Object(result).status === 'fulfilled' && fieldsOf(result) === 'status,value';
+}
+
+function isRejected(result: unknown): boolean {
+  return Object(result).status === 'rejected' && fieldsOf(result) === 'reason,status';
+}
+
+function fieldsOf(result: unknown): string {
+  return Object.keys(Object(result)).sort().join();
 }

@@ -52,7 +52,7 @@ const wrong = [
     () => Promise.allSettled([1, Promise.reject({ code: 'E42' })]),
     /among its results.*E42/,
   ],
-  ['a rejection without a reason', () => Promise.allSettled([Promise.reject()]), /among its results/],
+  ['a rejection without a reason', () => Promise.allSettled([Promise.reject(), 1]), /among its results/],
 ] as const;
 
 const fine = [
@@ -123,6 +123,18 @@ describe('what a handler returns', () => {
     expect(warnings()).toEqual([
       expect.stringMatching(/returned a list with { status: 'failed' }.*throw an error/),
     ]);
+  });
+
+  it('rows of only a status and a reason are success, with one warning, but fail a batch', async () => {
+    const warnings = watchWarnings();
+    const returned = () => [{ status: 'rejected', reason: 'too late' }];
+    expect(await run(returned)).toMatchObject({ handled: 1 });
+    expect(await consume(returned)).toEqual({ batchItemFailures: [] });
+    expect(await db.effects.all()).toHaveLength(2);
+    expect(warnings()).toEqual([expect.stringContaining("a list with { status: 'rejected' }")]);
+    await db.inbox.ingest([inboxRow({ maxRetries: 0 })]);
+    const batch = inboxBatchHandlerFor(lambdaEngine)({ messageType: 'order.placed', settings }, returned);
+    expect(await batch({}, context)).toMatchObject({ handled: 0, failed: 1 });
   });
 
   it.each(fine)('%s is success, with no warning', async (_, returned) => {
