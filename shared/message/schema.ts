@@ -34,7 +34,7 @@ export async function applyCatalogue(messages: Catalogue, message: NewMessage): 
     throw new MessageRefused(
       field,
       `valid according to the schema for ${message.messageType}`,
-      `not${also}${expectation(issues)}`,
+      `not${also}${expectation(issues)}${arrival(issues, message.payload)}`,
     );
   }
   const partitionKey = message.partitionKey ?? definition.partitionKey?.(message.payload);
@@ -85,4 +85,18 @@ export function expectation(issues: readonly StandardSchemaV1.Issue[]): string {
     return [expected, format, type].find((text) => typeof text === 'string') ?? [];
   });
   return wanted.length > 0 ? `; expected ${[...new Set(wanted)].join(', ').slice(0, 300)}` : '';
+}
+
+/** The type of the value at the first issue, such as `; got a string`. It never quotes the value. */
+export function arrival(issues: readonly StandardSchemaV1.Issue[], payload: unknown): string {
+  let value = payload;
+  for (const step of issues[0]?.path ?? []) {
+    const key = typeof step === 'object' ? step.key : step;
+    // A schema may have changed the value before it looked inside.
+    if (typeof value !== 'object' || value === null) return '';
+    value = Reflect.get(value, key);
+  }
+  if (value === undefined || value === null) return `; got ${value}`;
+  if (typeof value !== 'object') return `; got a ${typeof value}`;
+  return Array.isArray(value) ? '; got an array' : '; got an object';
 }

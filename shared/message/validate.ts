@@ -16,6 +16,7 @@ import {
 } from './limits.ts';
 import type { Headers, NewMessage, OutboxRow } from './message.ts';
 import { nesting, serialisePayload } from './serialise.ts';
+import { warnOfStringified } from './stringified.ts';
 
 /**
  * Checks and serialises a message. Throws `MessageRefused` if the database or the broker could never accept it.
@@ -53,6 +54,7 @@ export function toOutboxRow(
     maxRetries: maxRetriesOf(message.maxRetries),
   };
   refuseUndeliverable(row, known);
+  warnOfStringified(row.payload, 'outbox.add');
   return row;
 }
 

@@ -81,6 +81,8 @@ describe('the webhook', () => {
     const handle = vi.fn();
     await box.runUntilIdle({ handlers: [inboxHandler({ messageType: 'raw' }, handle)] });
     expect(handle.mock.calls[0]?.[0].payload).toBe(payload);
+    expect(warnOnce).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('a string that contains JSON'));
+    vi.mocked(warnOnce).mockClear();
   });
 });
 

@@ -7,6 +7,7 @@ import { warnOfMissingPart, warnOfRoundedIds } from '../../message/id.ts';
 import type { NewInboxMessage } from '../../message/inbox-message.ts';
 import { columns, contentBytes } from '../../message/limits.ts';
 import { serialisePayload } from '../../message/serialise.ts';
+import { warnOfStringified } from '../../message/stringified.ts';
 import {
   headersOf,
   kindOf,
@@ -50,6 +51,7 @@ export function toInboxRow(message: NewInboxMessage, context: MessageContext, ow
   };
   warnOfMissingPart(row.externalMessageId);
   warnOfRoundedIds(row.externalMessageId);
+  warnOfStringified(row.payload, 'inbox.add');
   const bytes = contentBytes(row);
   if (bytes <= defaults.claimBytes) return row;
   throw new MessageRefused(

@@ -3,7 +3,7 @@ import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { Rejected } from '../../core/errors.ts';
 import type { Logger } from '../../core/telemetry.ts';
 import { everyMember, type LargeNumber, parseNumbers, pathOf } from '../../message/numbers.ts';
-import { expectation, issuePaths } from '../../message/schema.ts';
+import { arrival, expectation, issuePaths } from '../../message/schema.ts';
 
 /** How a payload's numbers are read. */
 export interface NumberOptions {
@@ -142,7 +142,7 @@ async function validated<Payload>(
   const paths = issuePaths(result.issues);
   const shown = paths.map((path) => path.replace(/^\./, '') || 'its top').join(', ');
   const involved = large.filter(({ member }) => paths.some((path) => pathOf(member, '').startsWith(path)));
-  const mismatch = `The payload does not match the handler's schema at ${shown} (${length} ${length === 1 ? 'issue' : 'issues'})${expectation(result.issues)}`;
+  const mismatch = `The payload does not match the handler's schema at ${shown} (${length} ${length === 1 ? 'issue' : 'issues'})${expectation(result.issues)}${arrival(result.issues, payload)}`;
   throw unfit(involved.length > 0 ? `${mismatch}. ${advice(involved)}` : mismatch);
 }
 

@@ -7,6 +7,7 @@ import { warnOfMissingPart } from '../id.ts';
 import { contentBytes, sizes } from '../limits.ts';
 import type { Headers } from '../message.ts';
 import { serialisePayload } from '../serialise.ts';
+import { warnOfStringified } from '../stringified.ts';
 import { unknownName } from '../validate.ts';
 import { mappedIdentity } from './earlier-releases.ts';
 import { names } from './names.ts';
@@ -15,6 +16,7 @@ import type { Candidate, ReadMessage } from './read-message.ts';
 import type { SqsRecord } from './record.ts';
 import { warnOfRounding } from './rounding.ts';
 import type { Unwrapped } from './sns.ts';
+import { hasOurAttributes } from './sqs.ts';
 
 /** A message that your mapping makes from a record. */
 export interface MappedMessage {
@@ -68,10 +70,13 @@ export function mapRecord(
     const { attributes, headers } = inner;
     const body = typeof inner.body === 'string' ? withoutBom(inner.body) : inner.body;
     const mapped = mapping && call(mapping, record, { body, attributes, headers, message });
+    // A relay's message has had its warning where it was added.
+    if (!mapped && message && !hasOurAttributes(attributes)) warnOfStringified(message.payload, 'event');
     if (!mapped) return 'message' in known ? { messages: [known.message] } : known;
     let bytes = 0;
     const messages = Array.from(mapped, (each) => {
       const made = withTransport(toCandidate(each, message), inner);
+      warnOfStringified(made.payload, 'event');
       bytes += contentBytes(made);
       if (bytes <= sizes.mappedBytes) return made;
       throw new Rejected(
