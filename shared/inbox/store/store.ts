@@ -99,7 +99,7 @@ export interface ClaimResult {
   readonly messages: readonly ClaimedInboxMessage[];
   /** The only message lost a lease before. It may be what kills the function, so run nothing beside it. */
   readonly alone: boolean;
-  /** It has lost two or more leases in a row, so a host stops its other handlers too. */
+  /** @internal It has lost two or more leases in a row, so a host stops its other handlers too. */
   readonly lostAgain?: true;
   /** How many messages this claim marked Failed because lost leases used up their attempts. */
   readonly ended: number;
