@@ -1,6 +1,6 @@
 import { integer, pgTable, text } from 'drizzle-orm/pg-core';
 
-// No key prevents a second invoice for an order. The inbox alone does.
+// This table has no unique key, to show that the inbox alone prevents a second invoice.
 export const invoices = pgTable('invoices', {
   orderId: text('order_id').notNull(),
   cents: integer().notNull(),

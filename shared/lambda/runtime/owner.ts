@@ -33,7 +33,7 @@ export function ownerOf(settings: Settings, { onHost, harness, telemetry }: Invo
     const other = found.find((each) => !isSameDeployment(each, own));
     if (other === undefined || found.some(({ accepted }) => accepted)) return;
     warned.add(deployment);
-    telemetry.logger.warn(sharingWarning(own, other), { lane });
+    telemetry.logger.warn(sharingWarning(String(lane), own, other), { lane });
   }
 
   return {

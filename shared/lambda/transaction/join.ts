@@ -9,7 +9,7 @@ import type { Joinable } from './joinable.ts';
 import { type Call, inside } from './surrounding.ts';
 
 const DEPRECATED =
-  "The option nested: 'join' of withTransaction is deprecated. Let shared code take the transaction's tools ({ tx, outbox }) as an argument instead. A handler that joins runs one transaction at a time. Writes can still be lost or repeated behind a limiter or a callback that loses the async context, behind a limiter that several handlers share, and among concurrent withTransaction calls in one server process.";
+  "The option nested: 'join' of withTransaction is deprecated. Let shared code take the transaction's tools ({ tx, outbox }) as an argument instead. A handler that joins runs one transaction at a time. Writes can still be lost or repeated behind a limiter or a callback that loses the async context, behind a limiter that several handlers share, and among concurrent withTransaction calls in one server process. See docs/producing.md#the-deprecated-nested-join";
 
 const TOO_LATE =
   "withTransaction was called with nested: 'join' after the code around it had thrown an error, so nothing was written. Await all parallel work before you throw";

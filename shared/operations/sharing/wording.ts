@@ -9,12 +9,12 @@ const MAX_LANES = 5;
 type Named = Pick<LaneOwner, 'source' | 'serviceName' | 'host'>;
 
 /** What a worker logs when it finds another deployment's record on its lane. */
-export function sharingWarning(own: Named, other: Named): string {
+export function sharingWarning(lane: string, own: Named, other: Named): string {
   return [
-    `Another deployment has served one of this worker's lanes: ${deploymentLabel(other)}. This worker is ${deploymentLabel(own)}.`,
+    `Another deployment has served this worker's lane ${oneLine(lane, 200)}: ${deploymentLabel(other)}. This worker is ${deploymentLabel(own)}.`,
     "If both are running, or if this database is a copy, this worker takes the other's messages.",
     ADVICE,
-    'After a rename or a restore, ignore this warning.',
+    'After a rename, a restore or a move, ignore this warning.',
     PAGE,
   ].join(' ');
 }
@@ -56,7 +56,7 @@ function noteOn(
   return {
     overlap,
     what: `Several deployments have served ${lanesText(lanes)}: ${who}.`,
-    todo: `After a rename or a restore, there is nothing to do. If both are running, or if this database is a copy, one takes the other's messages. ${ADVICE} ${PAGE}`,
+    todo: `After a rename, a restore or a move, there is nothing to do. If both are running, or if this database is a copy, one takes the other's messages. ${ADVICE} ${PAGE}`,
   };
 }
 
