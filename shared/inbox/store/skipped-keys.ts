@@ -1,4 +1,5 @@
 import { Deadline } from '../../core/deadline.ts';
+import type { SqlExecutor } from '../../core/executor.ts';
 import type { Transaction } from '../../transaction/transaction.ts';
 import type { KeyLease } from './keys.ts';
 import { keyLimits, type LockedKeys } from './locked-keys.ts';
@@ -9,8 +10,8 @@ interface Limits {
   readonly signal: AbortSignal;
 }
 
-/** The transaction carries this past the store's port, and through any store that wraps a built-in one. */
-const allowed = new WeakMap<Transaction<unknown>, SkippedKeys>();
+/** The executor carries this past the store's port. A store that wraps a built-in one keeps it, even with another `tx`. */
+const allowed = new WeakMap<SqlExecutor, SkippedKeys>();
 
 /**
  * The keys that an attempt's mark has skipped, because another transaction had locked them.
@@ -33,13 +34,14 @@ export class SkippedKeys {
 
   /** Where a mark in this transaction notes the keys that it skips. Undefined if it must wait for them. */
   static of(transaction: Transaction<unknown>): SkippedKeys | undefined {
-    return allowed.get(transaction);
+    return allowed.get(transaction.executor);
   }
 
   /** Lets the marks of this transaction skip keys. It replaces the attempt's previous transaction, which was undone. */
   allowIn(transaction: Transaction<unknown>): void {
     this.#skipped = [];
-    allowed.set(transaction, this);
+    // A store of the application's may have left the executor out.
+    if (transaction.executor) allowed.set(transaction.executor, this);
   }
 
   note(keys: readonly KeyLease[], owner: LockedKeys): void {

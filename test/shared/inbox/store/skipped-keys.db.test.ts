@@ -53,6 +53,31 @@ describe('a mark that finds its key locked', () => {
     expect(await claimed(db.inbox)).toEqual(['a9']);
   });
 
+  test('commits through a store that gives its handlers a transaction of its own', async () => {
+    await db.inbox.ingest([keyed('a1')]);
+    const [{ add, commit }, { inbox }] = [await request(), db.instance()];
+    const store = {
+      ...inbox,
+      async begin(given) {
+        const inner = await inbox.begin(given);
+        const [rollback, destroy] = [() => inner.rollback(), () => inner.destroy()];
+        return {
+          inner,
+          tx: inner.tx,
+          executor: inner.executor,
+          commit: () => inner.commit(),
+          rollback,
+          destroy,
+        };
+      },
+      commitProcessed: ({ inner }, messages) => inbox.commitProcessed?.(inner, messages),
+    };
+    const run = handlerOf(store)(add);
+    await reaches(2);
+    await commit();
+    expect(await run).toMatchObject({ handled: 1, retried: 0, lost: 0 });
+  });
+
   test('commits onFailed, and wakes the next type once the key is free', async () => {
     await db.inbox.ingest([keyed('a1')]);
     const [{ add, commit }, wake] = [await request(), vi.fn(async () => {})];
