@@ -39,8 +39,8 @@ export interface Owner {
   readonly deployment: string;
   /** How long a record lasts without another write. */
   readonly lapseMs: number;
-  /** Each row has a `lane` and its `owners`. */
-  meet(rows: readonly DriverRow[]): void;
+  /** Each row has a `lane` and its `owners`. A store may clone its requests, and a clone lacks this method. */
+  meet?(rows: readonly DriverRow[]): void;
 }
 
 /** Reads a lane's `owners` column. */

@@ -36,7 +36,7 @@ export function ownerOf(settings: Settings, { onHost, harness, telemetry }: Invo
     telemetry.logger.warn(sharingWarning(String(lane), own, other), { lane });
   }
 
-  return {
+  const owner: Owner = {
     deployment,
     // An idle worker writes only at its sweeps, and one sweep may be lost.
     lapseMs: OVERLAP_MS + 2 * (settings.relay.sweepSeconds ?? DEFAULT_SWEEP_SECONDS) * 1000,
@@ -44,4 +44,6 @@ export function ownerOf(settings: Settings, { onHost, harness, telemetry }: Invo
       for (const row of rows) meet(row);
     },
   };
+  // A store may send its requests to another thread, and `structuredClone` refuses a function that it sees.
+  return Object.defineProperty(owner, 'meet', { enumerable: false });
 }

@@ -4,6 +4,7 @@ import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from 'vit
 import { Deadline } from '../../../shared/core/deadline.ts';
 import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
 import { relayFor } from '../../../shared/lambda/functions/relay.ts';
+import * as own from '../../../shared/lambda/own/index.ts';
 import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
 import { HARNESS } from '../../../shared/lambda/runtime/harness.ts';
 import { readSettings } from '../../../shared/lambda/settings/environment.ts';
@@ -214,6 +215,15 @@ test('a worker that records nothing, as in an earlier release, leaves the record
   const lane = { consumer: '', messageType: 'events', onFailedKey: 'block' } as const;
   await db.inbox.claim({ ...lane, limit: 1, maxBytes: 1000, leaseMs: 1000 });
   expect(await owners()).toEqual(before);
+});
+
+test("a store of the application's can clone its requests, and the lane still gets its record", async () => {
+  const { inbox } = db.instance();
+  const store = { ...inbox, claim: (request) => inbox.claim(structuredClone(request)) };
+  await own.inboxHandler({ messageType: 'events', store, settings: settingsOf(orders) }, handle)({});
+  expect(await db.rows('inboxLanes')).toMatchObject([
+    { owners: [{ deployment: { source: `orders-${run}` } }] },
+  ]);
 });
 
 test('a handler in the test kit is no deployment', async () => {

@@ -73,7 +73,7 @@ export async function noteClaim(database: Database, names: Names, request: Claim
       ...ownerValues(request.owner),
     }),
   );
-  request.owner?.meet(rows);
+  request.owner?.meet?.(rows);
   return rows[0]?.['changed'] === true;
 }
 

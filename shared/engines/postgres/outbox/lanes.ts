@@ -37,7 +37,7 @@ export function outboxLanes(database: Database, names: Names, floors: Floors): O
     async recordCycle(destinations, servedSeconds, owner?: Owner) {
       const values = { destinations, servedSeconds, ...ownerValues(owner) };
       const { rows } = await execute(database, recordCycle(names, values));
-      owner?.meet(rows);
+      owner?.meet?.(rows);
     },
   };
 }

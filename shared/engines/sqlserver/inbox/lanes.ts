@@ -59,7 +59,7 @@ SELECT CASE WHEN ${policyChanged} THEN 1 ELSE 0 END AS [recent], [MessageType] A
 FROM ${names.inboxLanes} WHERE [LaneDigest] = ${lane};`;
   const values = [...policyValues(request), request.rate !== undefined, ...ownerValues(request.owner)];
   const { rows } = await retried(() => database.query(text, values));
-  request.owner?.meet(rows);
+  request.owner?.meet?.(rows);
   return isTrue(rows[0]?.['recent']);
 }
 

@@ -187,7 +187,7 @@ export function outboxLanes(database: Database, names: Names): OutboxLanes {
     async recordCycle(destinations, servedSeconds, owner?: Owner) {
       const values = [JSON.stringify(destinations), servedSeconds * 1000, ...ownerValues(owner)];
       const { sets } = await database.query(recordCycleSql(names), values);
-      owner?.meet(sets.flat());
+      owner?.meet?.(sets.flat());
     },
   };
 }
