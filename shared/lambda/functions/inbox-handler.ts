@@ -217,8 +217,17 @@ function bindTypes<Tx>(
     ...(renews && renewedLeases(connections.inbox, minimumSeconds * 1000, signal, telemetry.logger)),
   };
   return types.map(({ onFailed, serializeKeys, ...type }) => {
+    const repeatable = type.onLeaseLost !== 'fail';
     const bind = <Input>(handler: BindOptions<Input, Tx>['handler']) =>
-      boundHandler({ ...binding, settings, harness, serializeKeys, messages: type.messages, handler });
+      boundHandler({
+        ...binding,
+        settings,
+        harness,
+        serializeKeys,
+        repeatable,
+        messages: type.messages,
+        handler,
+      });
     return {
       ...type,
       ...shared,

@@ -60,6 +60,8 @@ export type GivenHandler<
 export interface BindOptions<Input, Tx> extends InboxBinding, Omit<Origin, 'engine' | 'timeLimit'> {
   /** The same one for all of a function's handlers and invocations. */
   readonly oneAtATime: OneAtATime;
+  /** False if the handler must not run again only because it was interrupted. @default true */
+  readonly repeatable?: boolean;
   readonly engine: InboxConnector<Tx>;
   readonly connections: EngineConnections<Tx> | InboxConnections<Tx>;
   /** Whether its messages take a lock per partition key. */
@@ -80,7 +82,16 @@ const noOutbox = (): FullBoundOutbox => ({ add: refuse, cancel: refuse });
 
 /** The handler as the inbox calls it: with the driver's transaction guarded, and both boxes bound to it. */
 export function boundHandler<Input, Tx>(options: BindOptions<Input, Tx>): Callback<Input, Tx> {
-  const { engine, connections, handler, settings, harness, oneAtATime, ...producing } = options;
+  const {
+    engine,
+    connections,
+    handler,
+    settings,
+    harness,
+    oneAtATime,
+    repeatable = true,
+    ...producing
+  } = options;
   const { lazy } = engine;
   // Your own store hands over its `tx` as it is, and has no outbox that Relaybox could write to.
   if (!lazy || !('producer' in connections)) {
@@ -101,7 +112,7 @@ export function boundHandler<Input, Tx>(options: BindOptions<Input, Tx>): Callba
     afterCommit(() => joinable.committed());
     try {
       const returned = await inside(joinable, () =>
-        oneAtATime.call(scope, interrupt, async () => {
+        oneAtATime.call(scope, { interrupt, repeatable }, async () => {
           const result = await handler(input, { ...tools, signal, logger });
           await joinable.joined?.catchUp();
           return result;

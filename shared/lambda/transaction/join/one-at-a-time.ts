@@ -2,9 +2,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { TransactionError } from '../../../core/errors.ts';
 import { clampMs } from '../../../core/time-limit.ts';
 import type { Gate, Patience } from '../../../inbox/attempt/slots.ts';
-import type { TransactionScope } from '../../../transaction/scope.ts';
 
-type Scope = Pick<TransactionScope<unknown>, 'fail'>;
+/** Stands for one attempt's transaction. */
+type Scope = object;
+
+/** An attempt whose code is running. */
+interface Attempt {
+  /** Makes it end as `unsafe join`. */
+  interrupt(reason: string): void;
+  /** False under `onLeaseLost: 'fail'`, where a second run may repeat a payment. */
+  readonly repeatable: boolean;
+}
 
 const CROWDED =
   "The handler has used nested: 'join' while several of its transactions were open. They run again, one at a time";
@@ -27,16 +35,17 @@ const MAX_QUIET_MS = 10_000;
  * | parallel | at once, and is only counted       | the first nested join   |
  * | single   | when every earlier one has ended   | the end of the process  |
  *
- * An attempt that is rolled back here still ends only when its code does, or at its time limit. Otherwise that code
- * could add a task to a limiter, which would join the next attempt.
+ * An attempt that is undone here runs on undisturbed, and rolls back when its code ends. An earlier error could reject a
+ * promise that the code has not awaited yet, which ends the process. And the code could still add a task to a limiter,
+ * which would join the next attempt.
  */
 export class OneAtATime implements Gate {
   #single = false;
   #attempts = 0;
   readonly #waiting = new Set<() => void>();
-  /** The transactions whose code is running, each with the way to interrupt its attempt. */
-  readonly #running = new Map<Scope, (reason: string) => void>();
-  readonly #undone = new WeakMap<Scope, TransactionError>();
+  readonly #running = new Map<Scope, Attempt>();
+  /** Why each of these must roll back. */
+  readonly #undone = new WeakMap<Scope, string>();
   readonly #refusals = new WeakSet<object>();
   #lastRefusalAt = 0;
   #freeRuns = 0;
@@ -55,19 +64,22 @@ export class OneAtATime implements Gate {
     }
   }
 
-  /** Calls the handler's code. It throws if the transaction was undone meanwhile, even if the code caught that error. */
-  async call<Result>(scope: Scope, interrupt: (reason: string) => void, code: () => Result): Promise<Result> {
+  /** Calls the handler's code. It throws if the transaction was undone meanwhile. */
+  async call<Result>(scope: Scope, attempt: Attempt, code: () => Result): Promise<Result> {
     const began = performance.now();
-    this.#running.set(scope, interrupt);
+    this.#running.set(scope, attempt);
     try {
       // This attempt passed the gate before the first join, and has only now got its connection.
-      if (this.#single && this.#running.size > 1) throw this.#undo(scope, CROWDED);
+      if (this.#single && this.#running.size > 1) this.#undone.set(scope, CROWDED);
+      this.#refuseUndone(scope);
       const result = await code();
-      if (this.#undone.has(scope)) throw this.#undone.get(scope);
+      this.#refuseUndone(scope);
       this.#freeRuns = 0;
       return result;
     } catch (error) {
       if (this.#refusals.has(error as object)) await this.#recover(scope, performance.now() - began);
+      const reason = this.#undone.get(scope);
+      if (reason !== undefined) attempt.interrupt(reason);
       throw error;
     } finally {
       this.#running.delete(scope);
@@ -78,9 +90,10 @@ export class OneAtATime implements Gate {
   admit(scope: Scope): void {
     this.#single = true;
     // The join may come from any of them.
-    if (this.#running.size > 1) for (const each of [...this.#running.keys()]) this.#undo(each, CROWDED);
-    if (this.#running.has(scope) && !this.#undone.has(scope)) return;
-    const refusal = new TransactionError(this.#undone.get(scope)?.message ?? TOO_LATE);
+    if (this.#running.size > 1)
+      for (const [each, { repeatable }] of this.#running) if (repeatable) this.#undone.set(each, CROWDED);
+    if (this.#running.has(scope)) return;
+    const refusal = new TransactionError(this.#undone.get(scope) ?? TOO_LATE);
     this.#refusals.add(refusal);
     this.#lastRefusalAt = performance.now();
     throw refusal;
@@ -94,13 +107,9 @@ export class OneAtATime implements Gate {
     if (this.#running.size > 0) this.#single = true;
   }
 
-  #undo(scope: Scope, reason: string): TransactionError {
-    const known = this.#undone.get(scope);
-    if (known) return known;
-    const error = scope.fail(reason);
-    this.#undone.set(scope, error);
-    this.#running.get(scope)?.(reason);
-    return error;
+  #refuseUndone(scope: Scope): void {
+    const reason = this.#undone.get(scope);
+    if (reason !== undefined) throw new TransactionError(reason);
   }
 
   /**
@@ -110,7 +119,7 @@ export class OneAtATime implements Gate {
   async #recover(scope: Scope, tookMs: number): Promise<void> {
     if (this.#undone.has(scope) || !this.#running.has(scope) || this.#freeRuns === MAX_FREE_RUNS) return;
     this.#freeRuns++;
-    this.#undo(scope, FOREIGN);
+    this.#undone.set(scope, FOREIGN);
     // It has waited for at least one task, so that is a measure of the time between two refusals.
     const quietMs = Math.min(2 * tookMs, MAX_QUIET_MS);
     const leftMs = (): number => this.#lastRefusalAt + quietMs - performance.now();

@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { Rejected, TransactionError } from '../../../../shared/index.ts';
@@ -52,12 +51,6 @@ const handlers: Readonly<Record<string, (work: Work) => Promise<void>>> = {
     const handler = inboxHandler(options, async ({ id }, { signal }) => void (await work(id, signal)));
     expect(await handler({})).toMatchObject({ handled: 4, failed: 0 });
   },
-  async "inboxHandler with onLeaseLost: 'fail'"(work) {
-    await ingest(IDS);
-    const options = { ...type, onLeaseLost: 'fail' } as const;
-    const handler = inboxHandler(options, async ({ id }, { signal }) => void (await work(id, signal)));
-    expect(await handler({})).toMatchObject({ handled: 4, failed: 0 });
-  },
   async 'inboxHandler with two types'(work) {
     await ingest(['a'], 'one');
     await ingest(['b', 'c', 'd'], 'two');
@@ -107,17 +100,35 @@ describe.each(Object.entries(handlers))('the first join in %s', (_, run) => {
     expect([await effects(), others]).toEqual([IDS, [0, 1, 2, 3, 0, 0, 0, 0]]);
   });
 
-  it('does so even if the code catches the error, or waits for its signal', async () => {
-    const allOpen = meeting(4);
+  it('rejects nothing in their code, where a promise that is not awaited yet would end the process', async () => {
+    const [allOpen, errors] = [meeting(4), [] as unknown[]];
     let calls = 0;
     await run(async (id, signal) => {
-      const waits = ++calls === 1;
+      calls++;
       await allOpen();
-      if (waits) await once(signal, 'abort');
-      await write(id).catch(() => undefined);
+      await write(id).catch((error) => errors.push(error));
+      if (signal.aborted) errors.push(signal.reason);
     });
-    expect([await effects(), calls]).toEqual([IDS, 8]);
+    expect([await effects(), calls, errors]).toEqual([IDS, 8, []]);
   });
+});
+
+it("runs no handler with onLeaseLost: 'fail' a second time, and later ones one at a time", async () => {
+  const [allOpen, others] = [meeting(4), [] as number[]];
+  let open = 0;
+  const handler = inboxHandler({ ...type, onLeaseLost: 'fail' }, async ({ id }) => {
+    others.push(open++);
+    await allOpen();
+    await write(id).finally(() => open--);
+  });
+  for (const ids of [IDS, ['e', 'f']]) {
+    await ingest(ids);
+    expect(await handler({})).toMatchObject({ handled: ids.length, failed: 0 });
+  }
+  expect([await effects(), others]).toEqual([
+    [...IDS, 'e', 'f'],
+    [0, 1, 2, 3, 0, 0],
+  ]);
 });
 
 it('starts no attempt while the code of one that was rolled back still runs', async () => {
