@@ -66,13 +66,13 @@ function verdictOn(name: string, ups: readonly string[], read: Read): Verdict {
   return ups.some((up) => undoes(name, up)) ? { runs: false } : withEnding(name, ups, read);
 }
 
-/** A file in a place for down files is one, unless it only builds, and names nothing that another file removes. */
+/** A file in a place for down files is one, unless it has no partner, and only builds what no other file removes. */
 function inPlace(name: string, ups: readonly string[], read: Read): Verdict {
   const partners = ups.filter((up) => belongsTo(name, up));
   if (partners.some((up) => stemOf(up) === stemOf(name))) return { runs: false };
   const code = read(name);
   const buildsNew = effectOf(code) === 'builds' && !ups.some((up) => mayRestore(code, read(up)));
-  if (buildsNew) return { runs: true, doubt: 'guessed' };
+  if (buildsNew) return { runs: partners.length === 0, doubt: 'guessed' };
   return partners.length > 0 ? { runs: false } : { runs: false, doubt: 'no up file' };
 }
 
@@ -91,7 +91,8 @@ function withEnding(name: string, ups: readonly string[], read: Read): Verdict {
   const isSubject = /down/i.test(code) && !partners.some((other) => /down/i.test(other));
   if (isSubject) return { runs: true, doubt: 'guessed' };
   if (effect === 'removes' && hasPartner) return { runs: false };
-  return { runs: effect !== 'removes' && !hasPartner, doubt: 'guessed' };
+  // A migration can remove things too, as `2-lock-down.sql` does.
+  return { runs: !hasPartner, doubt: 'guessed' };
 }
 
 function isSure(name: string): boolean {

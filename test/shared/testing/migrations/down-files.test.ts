@@ -55,9 +55,7 @@ test('a down file without an up file is skipped with a warning', () => {
 });
 
 test.each([
-  ['1-create.sql', CREATE, 'tear-down.sql', DROP],
-  ['1-create.sql', CREATE, '99-tear-down.sql', DROP],
-  ['create-orders.sql', CREATE, 'drop orders down.sql', DROP],
+  ['3-plans.sql', CREATE, 'rollback/3-restore-old-plan.sql', 'INSERT INTO orders VALUES (1);'],
   ['1-drop-orders.sql', DROP, '1-restore-orders-down.sql', CREATE],
   ['1-renumber.sql', UPDATE, '1-number-back-down.sql', UPDATE],
   ['1-create.sql', CREATE, 'undo/all.sql', DROP],
@@ -75,7 +73,9 @@ test.each([
   ['1-create.sql', '2-remove-drill-down.sql', 'ALTER TABLE reports DROP COLUMN drilldown;'],
   ['1-create.sql', '2-round-down.sql', UPDATE],
   ['1_create.sql', '1_drop_orders_down.sql', DROP],
-  ['orders/1-create.sql', 'undo/1-create-history.sql', 'CREATE TABLE history ();'],
+  ['1-create.sql', '2-lock-down.sql', 'REVOKE ALL ON orders FROM PUBLIC;'],
+  ['1-create.sql', '2-slim-down.sql', 'ALTER TABLE orders DROP COLUMN id;'],
+  ['orders/1-create.sql', 'undo/2-create-history.sql', 'CREATE TABLE history ();'],
   ['orders/1-create.sql', 'Verify/2-create-codes.sql', 'CREATE TABLE codes ();'],
 ])('beside %s, %s (%s) runs with a warning', (up, name, script) => {
   const warnings = watchWarnings();
@@ -88,6 +88,8 @@ test.each([
   ['UTF-16', Buffer.from(`\uFEFF${DROP}`, 'utf16le')],
   ['a code page', Buffer.from(`-- Rückbau\r\n${DROP}`, 'latin1')],
 ])('a down file is told by its code, also with %s', (_, script) => {
-  watchWarnings();
-  expect(running({ 'create.sql': CREATE, 'tear-down.sql': script })).toEqual(['create.sql']);
+  const warnings = watchWarnings();
+  using _write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  expect(running({ '1-create.sql': CREATE, '1-tear-down.sql': script })).toEqual(['1-create.sql']);
+  expect(warnings()).toEqual([]);
 });
