@@ -11,7 +11,7 @@ import { type Script, scriptsAt } from '../../shared/testing/migrations/run.ts';
 import { query } from './database.ts';
 
 /** Drizzle's files go into its own table, so that `drizzle-kit migrate` and the app's migrator agree with us. */
-export const DRIZZLE_HISTORY = 'drizzle.__drizzle_migrations';
+const DRIZZLE_HISTORY = 'drizzle.__drizzle_migrations';
 /** It has the same columns, and is outside `public`, where a schema tool would drop it. */
 const OWN_HISTORY = 'relaybox_local.migrations';
 

@@ -5,12 +5,24 @@ import { withoutBom } from '../../shared/core/outside-text.ts';
 import { dialectOf } from '../../shared/testing/database.ts';
 import type { Dialect } from '../../shared/testing/dialect.ts';
 import { runScript, type Script } from '../../shared/testing/migrations/run.ts';
-import { stepsOf } from '../../shared/testing/migrations/script.ts';
+import { type ScriptSyntax, type Step, stepsOf } from '../../shared/testing/migrations/script.ts';
 import { type EngineName, runSqlFiles } from './database.ts';
-import { DRIZZLE_HISTORY, entriesAt, pendingOf, record } from './history.ts';
+import { entriesAt, pendingOf, record } from './history.ts';
 
 /** PostgreSQL's codes for a table, column, schema, function or other object that exists already. */
 const DUPLICATE = ['42P07', '42701', '42P06', '42723', '42710'];
+const UNIQUE_VIOLATION = '23505';
+const UNDEFINED_OBJECT = '42704';
+/** The code for a statement such as VACUUM, which no transaction may contain. */
+const IN_TRANSACTION = '25001';
+/** The codes for a new enum value, pending triggers and a procedure that commits. */
+const NEEDS_COMMIT = ['55P04', '55006', '2D000'];
+
+const TRANSACTION_CONTROL =
+  /^(?:begin|start|commit|end|rollback|abort|savepoint|release|prepare\s+transaction)\b/i;
+const CONCURRENTLY = /(?<=^(?:create|create\s+unique|drop)\s+index\s+)concurrently\b/i;
+/** Each file expects a session of its own. */
+const RESET_SESSION = 'RESET SESSION AUTHORIZATION; RESET ROLE; RESET ALL; DISCARD TEMP; DEALLOCATE ALL';
 
 /** Runs all files if they can be repeated, as a script that resets test data can. Otherwise it runs only the new ones. */
 export async function migrate(url: string, engine: EngineName, paths: readonly string[]): Promise<void> {
@@ -18,30 +30,61 @@ export async function migrate(url: string, engine: EngineName, paths: readonly s
   const dialect = await dialectOf(`${engine}:`);
   const entries = paths.flatMap(entriesAt);
   const pending = await pendingOf(url, entries);
-  const mayRepeat =
-    pending.length < entries.length && entries.every(({ table }) => table !== DRIZZLE_HISTORY);
-  const repeated = mayRepeat && (await runAllOrNone(dialect, url, entries));
+  if (pending.length < entries.length && (await canRepeat(dialect, url, entries))) {
+    for (const entry of entries) await runFile(dialect, url, entry);
+    // A reset may have dropped the history too.
+    for (const entry of await pendingOf(url, entries)) await record(url, entry);
+    return;
+  }
   for (const entry of pending) {
-    if (!repeated) await runScript(dialect, url, entry).catch(explain);
+    await runFile(dialect, url, entry);
     await record(url, entry);
   }
 }
 
-/** Returns false if a statement failed, and the transaction was undone. */
-async function runAllOrNone(dialect: Dialect, url: string, scripts: readonly Script[]): Promise<boolean> {
+async function runFile(dialect: Dialect, url: string, script: Script): Promise<void> {
+  await runScript(dialect, url, script).catch(explain);
+}
+
+/** Tries all files in one transaction, and rolls it back. Their own COMMIT is left out, or it would keep half of them. */
+async function canRepeat(dialect: Dialect, url: string, scripts: readonly Script[]): Promise<boolean> {
   try {
+    const steps = scripts
+      .flatMap(({ text }): Step[] => [{ sql: RESET_SESSION, line: 0 }, ...statementsIn(text, dialect.syntax)])
+      .filter(({ sql }) => !TRANSACTION_CONTROL.test(sql));
     await dialect.inSession(url, async (run) => {
-      for (const { text } of scripts) {
-        // The previous file may have committed, or changed a setting.
-        await run('BEGIN; RESET ALL');
-        for (const { sql } of stepsOf(withoutBom(text), dialect.syntax)) await run(sql);
+      let incomplete = false;
+      await run('BEGIN');
+      for (const step of steps) {
+        await run('SAVEPOINT trial');
+        try {
+          await run(step.sql.replace(CONCURRENTLY, ''));
+        } catch (error) {
+          const code: string = Object(error).code;
+          if (NEEDS_COMMIT.includes(code)) incomplete = true;
+          if (forbidsRepeat(code, step, incomplete)) throw error;
+          await run('ROLLBACK TO trial');
+        }
+        await run('RELEASE trial');
       }
-      await run('COMMIT');
+      await run('ROLLBACK');
     });
     return true;
   } catch {
     return false;
   }
+}
+
+/** Once the trial has left out a change, later statements may fail for lack of it. Then only a duplicate counts. */
+function forbidsRepeat(code: string, step: Step, incomplete: boolean): boolean {
+  if (incomplete) return DUPLICATE.includes(code) || code === UNIQUE_VIOLATION;
+  if (step.ofOtherServer && code === UNDEFINED_OBJECT) return false;
+  return code !== IN_TRANSACTION;
+}
+
+/** A script that begins with this psql command is cut into single statements. */
+function statementsIn(text: string, syntax: ScriptSyntax): Step[] {
+  return stepsOf(`\\set ON_ERROR_STOP on\n${withoutBom(text)}`, syntax);
 }
 
 function explain(error: Error): never {

@@ -62,7 +62,7 @@ test('no file is repeated if a later one cannot be', async () => {
 
 test("a Drizzle folder shares its history with Drizzle's own migrator", async () => {
   const { pool, folder, write, start, prices } = await project({
-    '0000_a.sql': CREATE_IF_MISSING,
+    '0000_a.sql': CREATE,
     ...journal('0000_a'),
   });
   const byDrizzle = () => drizzleMigrate(drizzle(pool), { migrationsFolder: folder });
@@ -98,6 +98,49 @@ test('a file that failed runs at the next start, and those before it do not', as
   });
   await expect(start()).rejects.toThrow('2.sql');
   write({ '2.sql': RAISE });
+  await start();
+  expect(await prices()).toEqual([100]);
+});
+
+const RESET = 'DROP TABLE IF EXISTS prices; DROP TYPE IF EXISTS mood;';
+
+test.each<[string, Record<string, string>]>([
+  ['a Drizzle folder', journal('1')],
+  ['a concurrent index', { '2.sql': 'CREATE INDEX CONCURRENTLY cheap ON prices (cents);' }],
+  ['VACUUM', { '2.sql': 'VACUUM prices;' }],
+  ['a file that commits', { '2.sql': 'BEGIN; SELECT 1; COMMIT;' }],
+  [
+    'a new enum value',
+    {
+      '2.sql': "CREATE TYPE mood AS ENUM ('sad');",
+      '3.sql': "ALTER TYPE mood ADD VALUE 'glad';",
+      '4.sql': "ALTER TABLE prices ADD mood mood DEFAULT 'glad'; SELECT mood FROM prices;",
+    },
+  ],
+])('a reset gives fresh tables with %s', async (_, more) => {
+  const { pool, start, prices } = await project({ '0.sql': RESET, '1.sql': CREATE, ...more });
+  await start();
+  await pool.query(RAISE);
+  await start();
+  expect(await prices()).toEqual([1]);
+});
+
+test("Drizzle's tables come back after their schema was dropped, and its history stays the same", async () => {
+  const { pool, start, prices } = await project({ '0000_a.sql': CREATE, ...journal('0000_a') });
+  await start();
+  await pool.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public');
+  await start();
+  expect(await prices()).toEqual([1]);
+  expect((await pool.query('SELECT FROM drizzle.__drizzle_migrations')).rowCount).toBe(1);
+});
+
+test.each([
+  '-- A note\nBEGIN; SELECT 1; /* done */ COMMIT; CREATE TABLE notes ();',
+  'CREATE INDEX CONCURRENTLY cheap ON prices (cents);',
+  'VACUUM prices; CREATE TABLE notes ();',
+])('a data migration is not repeated before %j', async (last) => {
+  const { start, prices } = await project({ '1.sql': CREATE_IF_MISSING, '2.sql': RAISE, '3.sql': last });
+  await start();
   await start();
   expect(await prices()).toEqual([100]);
 });
