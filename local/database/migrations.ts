@@ -21,6 +21,7 @@ const NEEDS_COMMIT = ['55P04', '55006', '2D000'];
 const TRANSACTION_CONTROL =
   /^(?:begin|start|commit|end|rollback|abort|savepoint|release|prepare\s+transaction)\b/i;
 const CONCURRENTLY = /(?<=^(?:create|create\s+unique|drop)\s+index\s+)concurrently\b/i;
+const ROLE_CHANGE = /\b(?:create|drop)\s+(?:role|group|user(?!\s+mapping\b))\b/i;
 /** Each file expects a session of its own. */
 const RESET_SESSION = 'RESET SESSION AUTHORIZATION; RESET ROLE; RESET ALL; DISCARD TEMP; DEALLOCATE ALL';
 
@@ -43,7 +44,31 @@ export async function migrate(url: string, engine: EngineName, paths: readonly s
 }
 
 async function runFile(dialect: Dialect, url: string, script: Script): Promise<void> {
-  await runScript(dialect, url, script).catch(explain);
+  const { syntax } = dialect;
+  const finish: ScriptSyntax['finish'] = (steps, text) =>
+    syntax.finish(steps, text).map((step) => withSharedRoles(step, syntax));
+  await runScript({ ...dialect, syntax: { ...syntax, finish } }, url, script).catch(explain);
+}
+
+/** Roles belong to the server, where the same file may have run on another database. */
+function withSharedRoles(step: Step, syntax: ScriptSyntax): Step {
+  if (!ROLE_CHANGE.test(step.sql)) return step;
+  const statements = statementsIn(step.sql, syntax).map(({ sql }) =>
+    sql.search(ROLE_CHANGE) === 0 ? unlessShared(sql) : sql,
+  );
+  return { ...step, sql: statements.join('\n') };
+}
+
+/** Skips creating a role that exists, and dropping one that only other databases use. The error lists those last. */
+function unlessShared(statement: string): string {
+  return `DO $relaybox$ DECLARE detail text; BEGIN
+    EXECUTE $statement$${statement}$statement$;
+  EXCEPTION
+    WHEN duplicate_object THEN NULL;
+    WHEN dependent_objects_still_exist THEN
+      GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL;
+      IF detail !~ '^[0-9]+ objects? in database' THEN RAISE; END IF;
+  END $relaybox$;`;
 }
 
 /** Tries all files in one transaction, and rolls it back. Their own COMMIT is left out, or it would keep half of them. */

@@ -132,3 +132,17 @@ test('a login that may create neither databases nor schemas still runs the app, 
   expect(said()).toMatch(/Could not create a database.*permission denied/);
   expect(said()).toContain('the next start repeats them');
 });
+
+test.each([
+  ['creates', 'CREATE ROLE reader; -- for reports'],
+  ['replaces', 'DROP ROLE IF EXISTS reader; CREATE USER reader;'],
+])('a file that %s a role runs on every database', async (_, sql) => {
+  const role = `reader_${randomUUID().slice(0, 8)}`;
+  onTestFinished(async () => void (await query('postgres', server, `DROP ROLE ${role}`)));
+  const { url } = await ownDatabase();
+  const file = join(scratchFolder(), 'role.sql');
+  writeFileSync(file, `${sql}\nCREATE TABLE a (); GRANT SELECT ON a TO reader`.replaceAll('reader', role));
+  await start(url, file).open(orders, billing);
+  const [first, second] = await start(url, file).open(orders, billing);
+  expect([await tablesAt(first), await tablesAt(second)]).toEqual([['a'], ['a']]);
+});
