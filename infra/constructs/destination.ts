@@ -5,7 +5,8 @@ import type * as sns from 'aws-cdk-lib/aws-sns';
 import type * as sqs from 'aws-cdk-lib/aws-sqs';
 import type { IConstruct } from 'constructs';
 import * as v from 'valibot';
-import { callable, defined, optional, readInput, whole } from '../../shared/core/input.ts';
+import { callable, defined, oneOf, optional, readInput, whole } from '../../shared/core/input.ts';
+import { formats } from '../../shared/message/limits.ts';
 import { DestinationMembers } from '../deprecated/members.ts';
 import { isFifo, type KnownQueueFacts } from '../facts/queues.ts';
 import { lazyJson } from './environment.ts';
@@ -22,6 +23,8 @@ export interface DestinationOptions {
 export interface QueueDestinationOptions extends DestinationOptions {
   /** The settings of an imported queue. @default - read from the queue if this app defines it */
   readonly queueFacts?: KnownQueueFacts;
+  /** `plain` sends each header as an attribute of its own, for consumers that don't use Relaybox. At most five fit. @default 'relaybox' */
+  readonly format?: 'relaybox' | 'plain';
 }
 
 /** Options for an SNS topic. */
@@ -32,12 +35,16 @@ export interface TopicDestinationOptions extends DestinationOptions {
   readonly encryption?: 'none' | 'kms-managed' | 'kms';
   /** Set this if you have changed the topic's maximum message size. @default 262144 */
   readonly maxMessageSizeBytes?: number;
+  /** `plain` sends each header as an attribute of its own. At most five fit. Choose it for every topic: in the default format, a subscription that filters on attributes loses each message that has a header. @default 'relaybox' */
+  readonly format?: 'relaybox' | 'plain';
 }
 
 /** Options for an EventBridge bus. */
 export interface EventBusDestinationOptions extends DestinationOptions {
   /** Whether EventBridge can use an imported bus's KMS key. Also set it to true if the bus has no key. @default - not known */
   readonly keyAllowsEvents?: boolean;
+  /** `plain` sends the payload itself as the event's `detail`, with one more member, `_relaybox`. Choose it for rules and consumers that don't use Relaybox. @default 'relaybox' */
+  readonly format?: 'relaybox' | 'plain';
 }
 
 /** Options for a destination that your own publisher serves. */
@@ -99,13 +106,22 @@ export abstract class Destination extends DestinationMembers {
   }
 }
 
-abstract class DestinationOf<R extends IResource, Options extends DestinationOptions> extends Destination {
+type BrokerOptions = QueueDestinationOptions | TopicDestinationOptions | EventBusDestinationOptions;
+
+abstract class DestinationOf<R extends IResource, Options extends BrokerOptions> extends Destination {
   override readonly resource: R;
   declare readonly options: Options;
 
   constructor(resource: R, options: Options) {
+    const rules = optional({ format: oneOf(...formats) });
+    readInput(`options for the destination ${resource.node.path}`, v.object(rules), options);
     super(options);
     this.resource = resource;
+  }
+
+  /** The default is left out of the variables, because a relay of an earlier release refuses the field. */
+  protected formatSetting(): { readonly format?: 'plain' } {
+    return this.options.format === 'plain' ? { format: 'plain' } : {};
   }
 }
 
@@ -116,13 +132,18 @@ export class QueueDestination extends DestinationOf<sqs.IQueue, QueueDestination
   settings() {
     const { type, resource: queue, options } = this;
     // If `fifo` is not known, the relay reads it from the URL.
-    return { type, url: queue.queueUrl, fifo: options.queueFacts?.fifo ?? isFifo(queue) };
+    return {
+      type,
+      url: queue.queueUrl,
+      fifo: options.queueFacts?.fifo ?? isFifo(queue),
+      ...this.formatSetting(),
+    };
   }
 
   override limits() {
     const own = this.resource.node.defaultChild as sqs.CfnQueue | undefined;
     const maxBytes = this.options.queueFacts?.maxMessageSizeBytes ?? own?.maximumMessageSize;
-    return { type: this.type, maxBytes };
+    return { type: this.type, maxBytes, ...this.formatSetting() };
   }
 
   grantSend(relay: iam.IGrantable): void {
@@ -136,11 +157,11 @@ export class TopicDestination extends DestinationOf<sns.ITopic, TopicDestination
   settings() {
     const { type, resource: topic, options } = this;
     const { fifo = isFifo(topic), maxMessageSizeBytes: maxBytes } = options;
-    return { type, topicArn: topic.topicArn, fifo, maxBytes };
+    return { type, topicArn: topic.topicArn, fifo, maxBytes, ...this.formatSetting() };
   }
 
   override limits() {
-    return { type: this.type, maxBytes: this.options.maxMessageSizeBytes };
+    return { type: this.type, maxBytes: this.options.maxMessageSizeBytes, ...this.formatSetting() };
   }
 
   grantSend(relay: iam.IGrantable): void {
@@ -153,7 +174,11 @@ export class EventBusDestination extends DestinationOf<events.IEventBus, EventBu
   override readonly eventBus = this.resource;
 
   settings() {
-    return { type: this.type, bus: this.resource.eventBusArn };
+    return { type: this.type, bus: this.resource.eventBusArn, ...this.formatSetting() };
+  }
+
+  override limits() {
+    return { type: this.type, ...this.formatSetting() };
   }
 
   grantSend(relay: iam.IGrantable): void {

@@ -51,6 +51,10 @@ export const eventBridgeNesting = 1000 - 1;
 /** The longest delay: ten years. A timestamp overflow would abort the caller's transaction. */
 export const maxDelaySeconds = 10 * 366 * 86_400;
 
+/** The formats in which a queue, a topic or a bus can get its messages. */
+export const formats = ['relaybox', 'plain'] as const;
+export type Format = (typeof formats)[number];
+
 /** A destination's limits, so that `add` can refuse a message that could never be delivered. */
 export interface DestinationLimits {
   readonly type: 'sqs' | 'sns' | 'eventbridge';
@@ -58,6 +62,8 @@ export interface DestinationLimits {
   readonly custom?: boolean;
   /** The queue's or topic's own maximum message size, if it differs from the broker's default. */
   readonly maxBytes?: number;
+  /** The format in which the relay sends to it. @default 'relaybox' */
+  readonly format?: 'relaybox' | 'plain';
 }
 
 /** Limits by destination name. */
