@@ -37,7 +37,7 @@ export function makeProgram(): Cli {
 Exit codes: 0 = success, 1 = problem found or action refused, 2 = invalid usage, 3 = database or function unreachable.
 If you don't know what is wrong, start here:
   relaybox doctor --function orders-maintain
-See docs/operations.md for help with each finding and alarm.`,
+See docs/operations.md for the runbook, and docs/commands.md for the rules of each command.`,
     );
   addLanes(program);
   addLists(program);

@@ -45,7 +45,7 @@ async function doctor(target: Target, options: TargetOptions & { verbose?: boole
   const verdict = answer.worst === 'ok' ? 'No problems found in the database.' : 'Some checks could not run.';
   lines.push(
     wrong
-      ? 'For more on each finding, see docs/operations.md'
+      ? 'For more on each finding, see docs/commands.md#what-the-doctor-finds'
       : `${verdict} ${passed} of ${answer.findings.length} checks passed.`,
   );
   return { answer, text: withNote(lines.join('\n'), unseenNote(answer)), finding: wrong };

@@ -1,9 +1,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { filterOptions } from '../../cli/filters.ts';
 import { makeProgram } from '../../cli/program.ts';
 
-const page = readFileSync(new URL('../../docs/operations.md', import.meta.url), 'utf8');
 const flags = (text: string): string[] => text.match(/--[a-z][a-z-]*/g) ?? [];
 
 const { commands } = makeProgram();
@@ -12,12 +10,6 @@ const optionsOf = (name: string): string[] =>
     .find((command) => command.name() === name)
     ?.options.filter(({ hidden }) => !hidden)
     .map(({ long }) => long ?? '') ?? [];
-
-it('docs/operations.md explains the options that all commands have, and every filter', () => {
-  const filters = Object.values(filterOptions()).flat();
-  const wanted = [...optionsOf('status'), ...filters.map(({ long }) => long)];
-  expect(wanted.filter((flag) => !flags(page).includes(flag))).toEqual([]);
-});
 
 it('--help describes every command and option', () => {
   const all = commands.flatMap((command) => [

@@ -49,15 +49,15 @@ it('docs/index.md lists every page but the signposts that releases name', () => 
     globSync('**/*.md', { cwd: join(root, 'docs') })
       .filter((page) => !index.includes(`(${page})`))
       .sort(),
-  ).toEqual(['cost.md', 'index.md', 'rds-sqlserver.md']);
+  ).toEqual(['index.md', 'rds-sqlserver.md']);
 });
 
-it('every check of the doctor is in the table of docs/operations.md', () => {
+it('every check of the doctor is in the table of docs/commands.md', () => {
   const files = globSync('shared/{engines,operations}/**/*.ts', { cwd: root }).map(read);
   const checks = new Set(
     files.flatMap((text) => [...text.matchAll(/\bcheck: '([a-z-]+)'/g)].map((match) => match[1])),
   );
-  const listed = (read('docs/operations.md').match(/^\| `[^|]+/gm) ?? []).flatMap(
+  const listed = (read('docs/commands.md').match(/^\| `[^|]+/gm) ?? []).flatMap(
     (cell) => cell.match(/[a-z-]+/g) ?? [],
   );
   expect(checks.size).toBeGreaterThan(8);

@@ -52,6 +52,7 @@ it('every link in the source leads to a page and a heading', () => {
 it.each([
   // The alarms of 0.1.0 link to headings of the runbook that are gone. Their readers land at its top, and go on from there.
   ['operations.md', '(metrics.md)'],
+  ['operations.md', 'commands.md#what-the-doctor-finds'],
   ['upgrade.md', 'fifo: true'],
   ['security.md', 'CREATE POLICY'],
   ['guides/connect-your-database.md', 'modify-db-proxy'],

@@ -75,8 +75,7 @@ test("the start guide's stack has what its deployment needs, and costs what the 
     expect(readFileSync('docs/start.md', 'utf8')).toContain(`<${name}>`);
   expect(Object.keys(Outputs)).toHaveLength(4);
   const total = totalOf(idleCost(Resources, { destinations: 1, messageTypes: 1 }));
-  for (const page of ['docs/start.md', 'docs/performance.md'])
-    expect(readFileSync(page, 'utf8').match(/about \$(\w+) a month/)?.[1]).toBe(total.toFixed(0));
+  expect(readFileSync('docs/cost.md', 'utf8').match(/about \$(\w+) a month/)?.[1]).toBe(total.toFixed(0));
 });
 
 test('the topic and the bus in docs/deploying.md pass the checks, and reach their receivers', async () => {

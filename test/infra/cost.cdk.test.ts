@@ -135,9 +135,11 @@ function figuresOf(usage: Usage) {
   ];
 }
 
-test('the tables in docs/performance.md are those of the counts and the estimate', async () => {
+test('the tables in docs/performance.md and docs/cost.md are those of the counts and the estimate', async () => {
   await expectTables('docs/performance.md', {
     '| Route | Invocations |': ROUTES.map((route) => [nameOf(route), ...figuresOf(usageOf(route, 1))]),
+  });
+  await expectTables('docs/cost.md', {
     '| System |': systems(),
     '| Change |': changes(),
     '| Route | Traces |': routes(),

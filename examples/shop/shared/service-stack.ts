@@ -34,7 +34,7 @@ export class ServiceStack extends Stack {
       tables: { schema: 'relaybox' },
       destinations: { events: Destination.eventBus(platform.bus, { keyed: false }) },
       inboxes: [{ source: receives.source }],
-      // At low rates, X-Ray's traces are the largest part of a message's cost. See docs/performance.md.
+      // At low rates, X-Ray's traces are the largest part of a message's cost. See docs/cost.md.
       tracing: false,
       alarmTopic: platform.alarmTopic,
     });
