@@ -71,6 +71,7 @@ const destination = v.pipe(
     arn: arn('sqs|sns|events'),
     ...optional({
       keyed: flag,
+      format: oneOf('relaybox', 'plain'),
       keyArn: arn('kms'),
       queueFacts,
       encryption: oneOf('none', 'kms-managed', 'kms'),

@@ -1,3 +1,4 @@
+import { acceptsValue, escapeBeyondFfff } from './envelope/attributes.ts';
 import type { OutboxRow } from './message.ts';
 
 /** Lengths of the columns, in characters. */
@@ -36,7 +37,7 @@ export function contentBytes({ payload, headers }: Pick<OutboxRow, 'payload' | '
 /** Each broker's default size limit for a message and for a call, and how it measures a message. */
 export const transports = {
   sqs: { name: 'SQS', maxBytes: 1_048_576, bytesOf: sqsBytes },
-  sns: { name: 'SNS', maxBytes: 262_144, bytesOf: sqsBytes },
+  sns: { name: 'SNS', maxBytes: 262_144, bytesOf: snsBytes },
   // AWS says "1 MB". We assume the smaller meaning and leave a margin for what else it may count.
   eventbridge: { name: 'EventBridge', maxBytes: 1_000_000 - 2_000, bytesOf: eventBridgeBytes },
   custom: { name: 'the destination', maxBytes: 1_048_576, bytesOf: (row: OutboxRow) => bytes(row.payload) },
@@ -45,8 +46,11 @@ export const transports = {
 /** The longest `detail-type` of EventBridge, in characters. */
 export const eventBridgeDetailType = 128;
 
-/** The deepest payload that EventBridge accepts. Our envelope uses one of its 1,000 levels. */
-export const eventBridgeNesting = 1000 - 1;
+/** The deepest detail that EventBridge accepts. */
+export const eventBridgeLevels = 1_000;
+
+/** The deepest payload that EventBridge accepts in the default format, whose envelope uses one level. */
+export const eventBridgeNesting = eventBridgeLevels - 1;
 
 /** The longest delay: ten years. A timestamp overflow would abort the caller's transaction. */
 export const maxDelaySeconds = 10 * 366 * 86_400;
@@ -70,7 +74,7 @@ export interface DestinationLimits {
 export type DestinationTable = Readonly<Record<string, DestinationLimits>>;
 
 // The relay adds these later, so the producer reserves their maximum length.
-const room = { source: 256, traceparent: 64, hops: 4, time: 14 } as const;
+export const room = { source: 256, traceparent: 64, hops: 4, time: 14 } as const;
 // Name, type (`String`) and value of an attribute count.
 const attributeBytes = (name: string, valueBytes: number): number => name.length + 6 + valueBytes;
 
@@ -89,11 +93,22 @@ export function sqsBytes(row: OutboxRow): number {
   return attributes.reduce((sum, each) => sum + each, bytes(row.payload));
 }
 
+/** As `sqsBytes`. SNS gets an emoji only as an escape, and a field that has one moves into the JSON of the headers. */
+function snsBytes(row: OutboxRow): number {
+  const headers = JSON.stringify(row.headers);
+  let escapes = bytes(escapeBeyondFfff(headers)) - bytes(headers);
+  for (const field of [row.messageType, row.correlationId, row.partitionKey]) {
+    if (field !== null && !acceptsValue('SNS', field))
+      escapes += bytes(escapeBeyondFfff(JSON.stringify(field))) - bytes(field);
+  }
+  return sqsBytes(row) + escapes;
+}
+
 /** An event's detail without the values that come from its message. */
 const DETAIL_FRAME =
   '{"metadata":{"relaybox":"1","id":,"type":,"source":"","correlationId":,"partitionKey":,"traceparent":"","hops":0,"encoding":"text","headers":{}},"data":}';
 
-/** An upper bound of the bytes that EventBridge will count: time, source, detail-type, and the detail around the payload. */
+/** An upper bound of the bytes that EventBridge will count: time, source, detail-type, and the detail around the payload. A plain detail is shorter. */
 export function eventBridgeBytes(row: OutboxRow): number {
   const metadata = JSON.stringify([row.id, row.messageType, row.correlationId, row.partitionKey]);
   const detail =

@@ -3,19 +3,12 @@ import { defaults } from '../core/defaults.ts';
 import { MessageRefused } from '../core/errors.ts';
 import { nearest, tolerate } from '../core/names.ts';
 import { characters, firstUnsendable, unsendable, unstorable } from '../core/text.ts';
+import { refuseUndeliverable } from './deliverable.ts';
 import { reservedPrefix, UNREADABLE_TYPE } from './envelope/names.ts';
 import { isUuid, newId } from './id.ts';
-import {
-  columns,
-  DESTINATION_NAME,
-  type DestinationLimits,
-  eventBridgeDetailType,
-  eventBridgeNesting,
-  maxDelaySeconds,
-  transports,
-} from './limits.ts';
+import { columns, DESTINATION_NAME, type DestinationLimits, maxDelaySeconds, transports } from './limits.ts';
 import type { Headers, NewMessage, OutboxRow } from './message.ts';
-import { nesting, serialisePayload } from './serialise.ts';
+import { serialisePayload } from './serialise.ts';
 import { warnOfStringified } from './stringified.ts';
 
 /**
@@ -204,35 +197,6 @@ export function maxRetriesOf(maxRetries: unknown): number {
     throw new MessageRefused('maxRetries', limit, String(maxRetries));
   }
   return maxRetries;
-}
-
-function refuseUndeliverable(row: OutboxRow, known: DestinationLimits | undefined): void {
-  // Assuming SNS for an unknown destination would refuse messages that queues and buses carry.
-  const types: (keyof typeof transports)[] = known
-    ? [known.custom ? 'custom' : known.type]
-    : ['sqs', 'eventbridge'];
-  for (const type of types) {
-    const transport = transports[type];
-    const limit = known?.maxBytes ?? transport.maxBytes;
-    const bytes = transport.bytesOf(row);
-    if (bytes <= limit) continue;
-    const whole = `${type === 'custom' ? '' : 'including headers and envelope '}(${transport.name}'s limit)`;
-    throw new MessageRefused('payload', `at most ${limit} bytes ${whole}`, `${bytes} bytes`);
-  }
-  if (known?.type !== 'eventbridge') return;
-  const type = row.messageType.length;
-  if (type > eventBridgeDetailType) {
-    const limit = `at most ${eventBridgeDetailType} characters (EventBridge's DetailType limit)`;
-    throw new MessageRefused('messageType', limit, `${type} characters`);
-  }
-  const levels = nesting(row.payload);
-  if (levels > eventBridgeNesting) {
-    throw new MessageRefused(
-      'payload',
-      `nested at most ${eventBridgeNesting} levels deep for EventBridge`,
-      `${levels} levels deep`,
-    );
-  }
 }
 
 export function kindOf(value: unknown): string {

@@ -15,7 +15,7 @@ import {
 import { variableText } from '../core/outside-text.ts';
 import { planHintLevels, type TableNames, type TableOptions } from '../core/tables.ts';
 import type { Logger } from '../core/telemetry.ts';
-import type { DestinationTable } from '../message/limits.ts';
+import { type DestinationTable, formats } from '../message/limits.ts';
 import { invocationTraceparent } from '../publish/traceparent.ts';
 import { queueWaker } from '../publish/wake.ts';
 import type { ProducerOptions } from './producer.ts';
@@ -27,6 +27,7 @@ const limits = tolerantFields(LIMITS_VARIABLE, {
   type: oneOf('sqs', 'sns', 'eventbridge'),
   custom: v.exactOptional(flag),
   maxBytes: v.exactOptional(whole(1, 2 ** 31)),
+  format: v.exactOptional(oneOf(...formats)),
 });
 const limitsTable = fromText(named(limits, 'JSON such as {"orders":{"type":"sqs"}}'));
 

@@ -1,6 +1,7 @@
 import { ConfigurationError } from '../core/errors.ts';
 import type { Failure } from '../core/failure.ts';
 import { type SqsEnvelope, toSqs } from '../message/envelope/sqs.ts';
+import type { Format } from '../message/limits.ts';
 import type { OutgoingMessage } from '../message/message.ts';
 import { classifyEntry, classifyError } from './classify.ts';
 import type { Prepared, Publisher, SendOutcome, TransportLimits } from './publisher.ts';
@@ -15,6 +16,7 @@ interface BatchTarget {
   /** The limit of one message, and of one call. */
   readonly maxBytes: number;
   readonly source: string | undefined;
+  readonly format: Format | undefined;
   call(entries: readonly SqsEnvelope[], abortSignal: AbortSignal): Promise<BatchResponse>;
 }
 
@@ -90,9 +92,12 @@ export function assertFits(
 
 /** A batch entry without its body, which is the one field that SQS and SNS name differently. */
 export function batchEntry(envelope: SqsEnvelope, index: number) {
-  const attributes: Record<string, { DataType: string; StringValue: string }> = {};
+  const attributes: Record<string, { DataType: string; StringValue?: string; BinaryValue?: Uint8Array }> = {};
   for (const [name, value] of Object.entries(envelope.attributes)) {
     attributes[name] = { DataType: 'String', StringValue: value };
+  }
+  for (const [name, value] of Object.entries(envelope.binaryAttributes ?? {})) {
+    attributes[name] = { DataType: 'Binary', BinaryValue: value };
   }
   return {
     Id: String(index),

@@ -1,18 +1,20 @@
 import { errorText } from '../core/error-text.ts';
 import { ConfigurationError } from '../core/errors.ts';
+import type { Format } from '../message/limits.ts';
 import { type ClientOptions, regionOf } from './client.ts';
 import type { Destinations, Publisher } from './publisher.ts';
 
 /** What is behind a destination's name. */
 export type DestinationTarget =
-  | { readonly type: 'sqs'; readonly url: string; readonly fifo: boolean }
+  | { readonly type: 'sqs'; readonly url: string; readonly fifo: boolean; readonly format?: Format }
   | {
       readonly type: 'sns';
       readonly topicArn: string;
       readonly fifo: boolean;
       readonly maxBytes?: number | undefined;
+      readonly format?: Format;
     }
-  | { readonly type: 'eventbridge'; readonly bus: string }
+  | { readonly type: 'eventbridge'; readonly bus: string; readonly format?: Format }
   | { readonly type: 'custom' };
 
 interface DestinationsOptions {

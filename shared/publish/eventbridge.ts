@@ -12,6 +12,7 @@ import {
   eventBridgeBytes,
   toEventBridge,
 } from '../message/envelope/eventbridge.ts';
+import type { Format } from '../message/limits.ts';
 import type { OutgoingMessage } from '../message/message.ts';
 import { assertFits } from './batch.ts';
 import { classifyEntry, classifyError } from './classify.ts';
@@ -32,6 +33,8 @@ export interface EventBridgePublisherOptions {
   readonly bus: string;
   /** This service's name, sent as the event's source. */
   readonly source: string | undefined;
+  /** @default 'relaybox' */
+  readonly format?: Format | undefined;
 }
 
 /** Creates a client for the publisher. One client serves all buses of a region. */
@@ -49,6 +52,7 @@ export class EventBridgePublisher implements Publisher<EventBridgeEnvelope> {
   readonly #client: EventBridgeClient;
   readonly #bus: string;
   readonly #source: string;
+  readonly #format: Format | undefined;
   #exists = false;
   #verified = Deadline.in(0);
   /** Calls in flight share one lookup. */
@@ -58,10 +62,11 @@ export class EventBridgePublisher implements Publisher<EventBridgeEnvelope> {
     this.#client = options.client;
     this.#bus = options.bus;
     this.#source = checkedSource(options.source);
+    this.#format = options.format;
   }
 
   prepare(message: OutgoingMessage): Prepared<EventBridgeEnvelope> {
-    const entry = toEventBridge(message, { source: this.#source });
+    const entry = toEventBridge(message, { source: this.#source, format: this.#format });
     return { entry, bytes: entry.bytes };
   }
 

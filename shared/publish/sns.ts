@@ -1,6 +1,6 @@
 import { PublishBatchCommand, SNSClient } from '@aws-sdk/client-sns';
 import type { Failure } from '../core/failure.ts';
-import { transports } from '../message/limits.ts';
+import { type Format, transports } from '../message/limits.ts';
 import { BatchPublisher, batchEntry } from './batch.ts';
 import { type ClientOptions, clientConfiguration, withoutLineage } from './client.ts';
 import { withSocketLimits } from './sockets.ts';
@@ -12,6 +12,7 @@ interface SnsPublisherOptions {
   /** The topic's `MaximumMessageSize`. @default 262,144 */
   readonly maxBytes?: number | undefined;
   readonly source: string | undefined;
+  readonly format?: Format | undefined;
 }
 
 /** Creates a client for the topics of one region. */
@@ -23,13 +24,21 @@ export function snsClient(options: ClientOptions): SNSClient {
 export class SnsPublisher extends BatchPublisher {
   readonly system = 'aws.sns';
 
-  constructor({ client, topicArn, fifo, maxBytes = transports.sns.maxBytes, source }: SnsPublisherOptions) {
+  constructor({
+    client,
+    topicArn,
+    fifo,
+    maxBytes = transports.sns.maxBytes,
+    source,
+    format,
+  }: SnsPublisherOptions) {
     super({
       broker: 'SNS',
       subject: `SNS topic ${topicArn}`,
       fifo,
       maxBytes,
       source,
+      format,
       call(envelopes, abortSignal) {
         const entries = envelopes.map((each, index) => ({ Message: each.body, ...batchEntry(each, index) }));
         const command = new PublishBatchCommand({ TopicArn: topicArn, PublishBatchRequestEntries: entries });

@@ -1,5 +1,5 @@
 import { SendMessageBatchCommand, SQSClient } from '@aws-sdk/client-sqs';
-import { transports } from '../message/limits.ts';
+import { type Format, transports } from '../message/limits.ts';
 import { BatchPublisher, batchEntry } from './batch.ts';
 import { type ClientOptions, clientConfiguration, withoutLineage } from './client.ts';
 import { withSocketLimits } from './sockets.ts';
@@ -12,6 +12,7 @@ interface SqsPublisherOptions {
   readonly url: string;
   readonly fifo: boolean;
   readonly source: string | undefined;
+  readonly format?: Format | undefined;
 }
 
 /** Creates a client for the queues of one region. */
@@ -32,13 +33,14 @@ export function sharedSqsClient(endpoint: string | undefined): SQSClient {
 export class SqsPublisher extends BatchPublisher {
   readonly system = 'aws_sqs';
 
-  constructor({ client, url, fifo, source }: SqsPublisherOptions) {
+  constructor({ client, url, fifo, source, format }: SqsPublisherOptions) {
     super({
       broker: 'SQS',
       subject: `SQS queue ${url}`,
       fifo,
       maxBytes: transports.sqs.maxBytes,
       source,
+      format,
       call(envelopes, abortSignal) {
         const entries = envelopes.map((each, index) => ({
           MessageBody: each.body,

@@ -3,9 +3,10 @@ import { createHash, randomUUID } from 'node:crypto';
 import type { Context, SQSEvent, SQSRecord } from 'aws-lambda';
 import { Deadline } from '../core/deadline.ts';
 import { defined } from '../core/input.ts';
+import type { Attributes } from '../message/envelope/attributes.ts';
 import { toEventBridge } from '../message/envelope/eventbridge.ts';
 import { toSqs } from '../message/envelope/sqs.ts';
-import type { Headers, Message, OutgoingMessage } from '../message/message.ts';
+import type { Message, OutgoingMessage } from '../message/message.ts';
 import { serialisePayload } from '../message/serialise.ts';
 
 /** A message for a test. Everything but the payload has a default. */
@@ -15,6 +16,8 @@ export type TestMessage<Payload = unknown> = Partial<Message<Payload>> & { reado
 export interface EventOptions {
   /** The records come from a FIFO queue. @default false */
   readonly fifo?: boolean;
+  /** The `format` of the sender's destination. @default 'relaybox' */
+  readonly format?: 'relaybox' | 'plain';
 }
 
 const [region, account] = ['us-east-1', '123456789012'];
@@ -45,20 +48,27 @@ export function testMessage<Payload, Type extends string = string>(
  * @example await consumer(sqsEvent({ messageType: 'order.placed', payload: { orderId: '1' } }), box.context());
  */
 export function sqsEvent(messages: TestMessage | readonly TestMessage[], options?: EventOptions): SQSEvent {
-  return queued(messages, options, (outgoing, { source }) => toSqs(outgoing, { source, fifo: false }));
+  const format = options?.format;
+  return queued(messages, options, (outgoing, { source }) =>
+    toSqs(outgoing, { source, fifo: false, format }),
+  );
 }
 
 /** The SQS event for messages that came through an SNS topic without raw delivery. With raw delivery, use `sqsEvent`. */
 export function snsEvent(messages: TestMessage | readonly TestMessage[], options?: EventOptions): SQSEvent {
   return queued(messages, options, (outgoing, { source, createdAt }) => {
-    const { body, attributes } = toSqs(outgoing, { source, fifo: false });
+    const topic = { broker: 'SNS', source, fifo: false, format: options?.format } as const;
+    const { body, attributes, binaryAttributes = {} } = toSqs(outgoing, topic);
     const notification = {
       Type: 'Notification',
       MessageId: randomUUID(),
       TopicArn: `arn:aws:sns:${region}:${account}:test`,
       Timestamp: createdAt,
       Message: body,
-      MessageAttributes: mapValues(attributes, (Value) => ({ Type: 'String', Value })),
+      MessageAttributes: {
+        ...mapValues(attributes, (Value) => ({ Type: 'String', Value })),
+        ...mapValues(binaryAttributes, (bytes) => ({ Type: 'Binary', Value: bytes.toString('base64') })),
+      },
     };
     return { body: JSON.stringify(notification) };
   });
@@ -70,7 +80,7 @@ export function eventBridgeEvent(
   options?: EventOptions,
 ): SQSEvent {
   return queued(messages, options, (outgoing, { source, createdAt: time }) => {
-    const { detailType, detail } = toEventBridge(outgoing, { source });
+    const { detailType, detail } = toEventBridge(outgoing, { source, format: options?.format });
     const event = {
       version: '0',
       id: randomUUID(),
@@ -107,7 +117,7 @@ export function lambdaContext<Extended extends Context = Context>({ timeoutSecon
 function queued(
   messages: TestMessage | readonly TestMessage[],
   { fifo = false }: EventOptions = {},
-  encode: (outgoing: OutgoingMessage, message: Message) => { body: string; attributes?: Headers },
+  encode: (outgoing: OutgoingMessage, message: Message) => { body: string } & Partial<Attributes>,
 ): SQSEvent {
   const record = (given: TestMessage): SQSRecord => {
     const message = testMessage(given);
@@ -119,7 +129,7 @@ function queued(
       partitionKey,
       replay: 0,
     };
-    const { body, attributes = {} } = encode(outgoing, message);
+    const { body, attributes = {}, binaryAttributes = {} } = encode(outgoing, message);
     const sent = String(Date.parse(message.createdAt));
     return {
       messageId: randomUUID(),
@@ -133,7 +143,13 @@ function queued(
         SenderId: account,
         ...(fifo && { MessageGroupId: partitionKey ?? id, MessageDeduplicationId: id }),
       },
-      messageAttributes: mapValues(attributes, (stringValue) => ({ dataType: 'String', stringValue })),
+      messageAttributes: {
+        ...mapValues(attributes, (stringValue) => ({ dataType: 'String', stringValue })),
+        ...mapValues(binaryAttributes, (bytes) => ({
+          dataType: 'Binary',
+          binaryValue: bytes.toString('base64'),
+        })),
+      },
       eventSource: 'aws:sqs',
       eventSourceARN: `arn:aws:sqs:${region}:${account}:test${fifo ? '.fifo' : ''}`,
       awsRegion: region,
@@ -142,6 +158,9 @@ function queued(
   return { Records: [messages].flat().map(record) };
 }
 
-function mapValues<T>(attributes: Headers, map: (value: string) => T): Record<string, T> {
+function mapValues<From, To>(
+  attributes: Readonly<Record<string, From>>,
+  map: (value: From) => To,
+): Record<string, To> {
   return Object.fromEntries(Object.entries(attributes).map(([name, value]) => [name, map(value)]));
 }

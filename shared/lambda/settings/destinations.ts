@@ -1,11 +1,13 @@
 import * as v from 'valibot';
-import { fields, flag, trimmed, whole } from '../../core/input.ts';
+import { fields, flag, oneOf, trimmed, whole } from '../../core/input.ts';
 import { warnOnce } from '../../core/warn.ts';
+import { formats } from '../../message/limits.ts';
 import { common } from './options.ts';
 
 /** Overrides the relay's setting for one destination. */
 const onFailedKey = v.exactOptional(common.onFailedKey);
 const fifo = v.exactOptional(flag);
+const format = v.exactOptional(oneOf(...formats));
 /** A topic's `MaximumMessageSize`. */
 const maxBytes = v.exactOptional(whole(1_024, 1_048_576));
 
@@ -35,9 +37,9 @@ export const destination = v.pipe(
   v.variant(
     'type',
     [
-      fields({ type: v.literal('sqs'), url, fifo, onFailedKey }),
-      fields({ type: v.literal('sns'), topicArn: trimmed(), fifo, maxBytes, onFailedKey }),
-      fields({ type: v.literal('eventbridge'), bus, onFailedKey }),
+      fields({ type: v.literal('sqs'), url, fifo, format, onFailedKey }),
+      fields({ type: v.literal('sns'), topicArn: trimmed(), fifo, maxBytes, format, onFailedKey }),
+      fields({ type: v.literal('eventbridge'), bus, format, onFailedKey }),
       fields({ type: v.literal('custom'), onFailedKey }),
     ],
     'sqs, sns, eventbridge or custom',

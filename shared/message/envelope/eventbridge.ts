@@ -1,17 +1,19 @@
 import { Rejected } from '../../core/errors.ts';
-import { eventBridgeDetailType, transports } from '../limits.ts';
+import { eventBridgeDetailType, eventBridgeLevels, type Format, transports } from '../limits.ts';
 import type { OutgoingMessage } from '../message.ts';
 import { escapeNoncharacters, nesting } from '../serialise.ts';
 import { fromCloudEvent } from './cloudevents.ts';
-import { asObject, isJson, type JsonObject, memberText, withExactText } from './json.ts';
+import { asObject, isJson, type JsonObject, memberText } from './json.ts';
+import { fromMetadata, isMarked, metadataOf } from './metadata.ts';
 import { factsOf } from './names.ts';
+import { toPlainDetail } from './plain-detail.ts';
 import type { Candidate } from './read-message.ts';
 
-/** A message in EventBridge's form. The event's own id is new at each publish, so the identity is in `detail.metadata`. */
+/** A message in EventBridge's form. The event's own id is new at each publish, so the identity is in the detail. */
 export interface EventBridgeEnvelope {
   readonly source: string;
   readonly detailType: string;
-  /** `{ metadata, data }`, with the payload's text as it was stored. */
+  /** `{ metadata, data }` or a plain detail, with the payload's text as it was stored. */
   readonly detail: string;
   /** What counts towards EventBridge's limit: source, detail type and detail. */
   readonly bytes: number;
@@ -20,18 +22,13 @@ export interface EventBridgeEnvelope {
 /** EventBridge's size limit for an event and for a call. */
 export const eventBridgeBytes = transports.eventbridge.maxBytes;
 
-/** The value of `metadata.relaybox`. Many programs send `{ metadata, data }`, so the shape alone does not identify ours. */
-const MARK = '1';
-
 /** The fields of another program's event that handlers get as `eventbridge-<field>` headers. */
 const HEADER_FIELDS = ['id', 'source', 'time', 'account', 'region', 'resources', 'replay-name'];
-
-const LEVELS = 1_000;
 
 /** Converts a message for EventBridge. Throws `Rejected` if EventBridge can never carry it. */
 export function toEventBridge(
   message: OutgoingMessage,
-  options: { readonly source: string },
+  options: { readonly source: string; readonly format?: Format | undefined },
 ): EventBridgeEnvelope {
   const { source } = options;
   const detailType = message.messageType;
@@ -41,11 +38,14 @@ export function toEventBridge(
     );
   }
   if (detailType === '') throw new Rejected('the message type is empty, but EventBridge needs a DetailType');
-  const detail = detailOf(message, source);
+  const { facts, headers } = factsOf(message, source);
+  const write = options.format === 'plain' ? toPlainDetail : toDetail;
+  // A rule may hand the event to a queue, and SQS refuses these characters.
+  const detail = escapeNoncharacters(write(message.payload, metadataOf(facts, headers)));
   const levels = nesting(detail);
-  if (levels > LEVELS) {
+  if (levels > eventBridgeLevels) {
     throw new Rejected(
-      `with this payload, the event detail is nested ${levels} levels deep, but EventBridge allows only ${LEVELS}`,
+      `with this payload, the event detail is nested ${levels} levels deep, but EventBridge allows only ${eventBridgeLevels}`,
     );
   }
   const bytes = Buffer.byteLength(source) + Buffer.byteLength(detailType) + Buffer.byteLength(detail);
@@ -70,22 +70,14 @@ export function fromEventBridge(event: JsonObject, text: string): Candidate | un
 
 /** Reads our `{ metadata, data }`. Returns undefined if it lacks our mark. */
 export function fromDetail(detail: JsonObject, text: string): Candidate | undefined {
-  const mark = asObject(detail['metadata'])?.['relaybox'];
-  if (mark === undefined) return undefined;
-  if (mark !== MARK)
-    throw new Rejected(`its metadata.relaybox is not "${MARK}", the only format this release can read`);
-  return readDetail(detail, text);
+  return isMarked(detail['metadata']) ? readDetail(detail, text) : undefined;
 }
 
 /** Reads a `{ metadata, data }` that is known to be ours. */
 export function readDetail(detail: JsonObject, text: string): Candidate {
-  const { encoding, headers = {}, ...facts } = asObject(detail['metadata']) ?? {};
-  const given = asObject(headers);
-  if (!given) throw new Rejected('its metadata.headers is not an object');
-  const { id, type, source, correlationId, partitionKey, traceparent, hops } = facts;
-  const known = { id, type, source, correlationId, partitionKey, traceparent, hops };
-  const exact = withExactText(given, () => memberText(memberText(text, 'metadata') ?? '', 'headers'));
-  return { ...known, payload: payloadOf(detail, text, encoding), headers: exact, ours: true };
+  const metadata = asObject(detail['metadata']) ?? {};
+  const fields = fromMetadata('metadata', metadata, () => memberText(text, 'metadata') ?? '');
+  return { ...fields, payload: payloadOf(detail, text, metadata['encoding']), ours: true };
 }
 
 function payloadOf({ data }: JsonObject, text: string, encoding: unknown): string {
@@ -94,17 +86,9 @@ function payloadOf({ data }: JsonObject, text: string, encoding: unknown): strin
   throw new Rejected('if metadata.encoding is set, it must be "text" and data must be a string');
 }
 
-function detailOf(message: OutgoingMessage, source: string): string {
-  const { facts, headers } = factsOf(message, source);
-  const json = isJson(message.payload);
-  const metadata = JSON.stringify({
-    relaybox: MARK,
-    ...facts,
-    headers: Object.keys(headers).length > 0 ? headers : undefined,
-    encoding: json ? undefined : 'text',
-  });
+function toDetail(payload: string, metadata: JsonObject): string {
+  const json = isJson(payload);
   // Parsing and serialising the payload again would change its numbers.
-  const data = json ? message.payload : JSON.stringify(message.payload);
-  // A rule may hand the event to a queue, and SQS refuses these characters.
-  return escapeNoncharacters(`{"metadata":${metadata},"data":${data}}`);
+  const data = json ? payload : JSON.stringify(payload);
+  return `{"metadata":${JSON.stringify({ ...metadata, encoding: json ? undefined : 'text' })},"data":${data}}`;
 }

@@ -58,15 +58,53 @@ export function withExactText(object: JsonObject, json: () => string | undefined
 
 /** The names and exact texts of an object's members. It does not recurse, so any depth is safe. */
 export function* members(json: string): Generator<readonly [name: string, text: string]> {
+  for (const { name, value, end } of places(json)) yield [name, json.slice(value, end)];
+}
+
+/** Appends a member to an object, in place of any of that name. `withoutMember` restores the exact text. */
+export function withMember(json: string, name: string, text: string): string {
+  const others = withoutMember(json, name);
+  const close = others.lastIndexOf('}');
+  const isEmpty = skipSpace(others, others.indexOf('{') + 1) === close;
+  const member = `${isEmpty ? '' : ','}${JSON.stringify(name)}:${text}`;
+  return others.slice(0, close) + member + others.slice(close);
+}
+
+/** Cuts every member of that name out of an object, each with one comma. The other members keep their text. */
+export function withoutMember(json: string, name: string): string {
+  let kept = '';
+  let from = 0;
+  let isFirst = true;
+  for (const place of places(json)) {
+    if (place.name !== name) {
+      isFirst = false;
+      continue;
+    }
+    kept += json.slice(from, isFirst ? place.start : json.lastIndexOf(',', place.start));
+    const after = skipSpace(json, place.end);
+    from = isFirst && json[after] === ',' ? after + 1 : place.end;
+  }
+  return kept + json.slice(from);
+}
+
+/** Where a member's name starts, where its value starts, and the index after that value. */
+interface Place {
+  readonly name: string;
+  readonly start: number;
+  readonly value: number;
+  readonly end: number;
+}
+
+function* places(json: string): Generator<Place> {
   let at = skipSpace(json, 0);
   if (json[at] !== '{') return;
   at = skipSpace(json, at + 1);
   while (json[at] === '"') {
     const nameEnd = endOfString(json, at);
     const value = skipSpace(json, skipSpace(json, nameEnd) + 1);
-    const valueEnd = endOfValue(json, value);
-    yield [JSON.parse(json.slice(at, nameEnd)) as string, json.slice(value, valueEnd)];
-    at = skipSpace(json, valueEnd);
+    const end = endOfValue(json, value);
+    yield { name: JSON.parse(json.slice(at, nameEnd)) as string, start: at, value, end };
+    at = skipSpace(json, end);
     if (json[at] === ',') at = skipSpace(json, at + 1);
   }
 }

@@ -1,12 +1,15 @@
 import { errorText } from '../../core/error-text.ts';
 import { Rejected } from '../../core/errors.ts';
 import { withoutBom } from '../../core/outside-text.ts';
+import type { Headers } from '../message.ts';
 import { traceparentOfXRay } from '../trace.ts';
 import { fromCloudEvent } from './cloudevents.ts';
 import { formerCloudEvent, fromUnmarked } from './earlier-releases.ts';
 import { fromDetail, fromEventBridge } from './eventbridge.ts';
 import { asObject, type JsonObject, parseObject, stringsOf } from './json.ts';
 import { names } from './names.ts';
+import { METADATA_ATTRIBUTE } from './plain-attributes.ts';
+import { fromPlainDetail, isPlainDetail } from './plain-detail.ts';
 import { type Candidate, type ReadMessage, toMessage } from './read-message.ts';
 import { fifoGroupOf, type SqsRecord } from './record.ts';
 import { fromSns, type Unwrapped } from './sns.ts';
@@ -56,7 +59,8 @@ export function readRecord(
     }
     const candidate =
       json &&
-      (fromUnmarked(json, body, options.envelopeMark === 'optional') ??
+      (fromPlainDetail(json, body) ??
+        fromUnmarked(json, body, options.envelopeMark === 'optional') ??
         fromEventBridge(json, body) ??
         fromCloudEvent(json, body) ??
         fromDetail(json, body));
@@ -80,18 +84,24 @@ interface Inner extends Unwrapped {
 /** Removes SNS's notifications from around a record's body. */
 export function unwrap(record: SqsRecord, { fifoGroup }: EnvelopeOptions): Inner {
   const group = (fifoGroup !== 'ignore' && fifoGroupOf(record)) || null;
-  const attributes = stringsOf(record.messageAttributes, (attribute) => asObject(attribute)?.['stringValue']);
   const xRay = record.attributes?.AWSTraceHeader;
-  let inner: Unwrapped = { body: record.body, attributes, headers: {} };
-  // Under our attributes the body is the payload, even if it looks like an envelope.
+  let inner: Unwrapped = { body: record.body, attributes: attributesOf(record), headers: {} };
+  // Under our attributes or beside `_relaybox`, the body is the payload, even if it looks like an envelope.
   for (let depth = 0; !hasOurAttributes(inner.attributes); depth++) {
     const body = typeof inner.body === 'string' ? withoutBom(inner.body) : inner.body;
     const json = parseObject(body);
-    const next = json && depth < MAX_NESTED_NOTIFICATIONS && fromSns(json);
+    const next = json && !isPlainDetail(json) && depth < MAX_NESTED_NOTIFICATIONS && fromSns(json);
     if (!next) return { ...inner, body, json, group, xRay };
     inner = next;
   }
   return { ...inner, group, xRay };
+}
+
+/** The text attributes, and our Binary one in base64, as an SNS notification has it. */
+function attributesOf({ messageAttributes: given }: SqsRecord): Headers {
+  const texts = stringsOf(given, (attribute) => asObject(attribute)?.['stringValue']);
+  const metadata = given?.[METADATA_ATTRIBUTE]?.binaryValue;
+  return typeof metadata === 'string' ? { ...texts, [METADATA_ATTRIBUTE]: metadata } : texts;
 }
 
 /** Completes another program's message with what the transport knows: its FIFO group, trace context and topic. */

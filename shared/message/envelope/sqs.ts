@@ -1,17 +1,24 @@
 import { createHash } from 'node:crypto';
-import { Rejected } from '../../core/errors.ts';
+import { MessageRefused, Rejected } from '../../core/errors.ts';
 import { firstUnsendable, unsendable } from '../../core/text.ts';
-import { transports } from '../limits.ts';
+import { type Format, transports } from '../limits.ts';
 import type { Headers, OutgoingMessage } from '../message.ts';
 import { escapeNoncharacters } from '../serialise.ts';
+import {
+  type Attributes,
+  acceptsValue,
+  attributeBytes,
+  type Broker,
+  escapeBeyondFfff,
+} from './attributes.ts';
 import { isJson, parseObject, withExactText } from './json.ts';
-import { factsOf, names } from './names.ts';
+import { type Facts, factsOf, names } from './names.ts';
+import { fromPlainAttributes, METADATA_ATTRIBUTE, toPlainAttributes } from './plain-attributes.ts';
 import type { Candidate } from './read-message.ts';
 
-/** A message for SQS or SNS. The body is the payload, and everything else travels in String attributes. */
-export interface SqsEnvelope {
+/** A message for SQS or SNS. The body is the payload, and everything else travels in attributes. */
+export interface SqsEnvelope extends Attributes {
   readonly body: string;
-  readonly attributes: Readonly<Record<string, string>>;
   readonly groupId: string | undefined;
   readonly deduplicationId: string | undefined;
   /** What counts towards SQS's limits: the body, and names, types and values of the attributes. */
@@ -21,7 +28,8 @@ export interface SqsEnvelope {
 interface SqsTarget {
   readonly source: string | undefined;
   readonly fifo: boolean;
-  readonly broker?: 'SQS' | 'SNS';
+  readonly broker?: Broker;
+  readonly format?: Format | undefined;
   readonly maxBytes?: number;
 }
 
@@ -32,8 +40,8 @@ const attributeNames = Object.entries(factNames) as [keyof typeof factNames, str
 export function toSqs(message: OutgoingMessage, options: SqsTarget): SqsEnvelope {
   const { broker = 'SQS', maxBytes = transports.sqs.maxBytes } = options;
   const body = bodyOf(message.payload, broker);
-  const attributes = attributesOf(message, options.source);
-  const bytes = sizeOf(body, attributes);
+  const attributes = attributesOf(message, options, broker);
+  const bytes = Buffer.byteLength(body) + attributeBytes(attributes);
   if (bytes > maxBytes) {
     throw new Rejected(
       `the ${broker} message is ${bytes} bytes, but the limit is ${maxBytes} (the payload is ${Buffer.byteLength(body)} bytes)`,
@@ -42,7 +50,7 @@ export function toSqs(message: OutgoingMessage, options: SqsTarget): SqsEnvelope
   const { partitionKey, id, replay } = message;
   return {
     body,
-    attributes,
+    ...attributes,
     // FIFO requires a group. A standard queue uses it only for fair scheduling.
     groupId: partitionKey === null ? (options.fifo ? id : undefined) : groupIdOf(partitionKey),
     // Without the suffix, FIFO would drop a message requeued within five minutes.
@@ -51,8 +59,9 @@ export function toSqs(message: OutgoingMessage, options: SqsTarget): SqsEnvelope
   };
 }
 
-/** Reads a message that has Relaybox's attributes. */
+/** Reads a message that has Relaybox's attributes, in either format. */
 export function fromSqs(attributes: Headers, body: string): Candidate {
+  if (METADATA_ATTRIBUTE in attributes) return fromPlainAttributes(attributes, body);
   const packed = attributes[names.headers] ?? '{}';
   const headers = parseObject(packed);
   if (!headers) throw new Rejected(`its ${names.headers} attribute is not a JSON object`);
@@ -82,27 +91,29 @@ function bodyOf(payload: string, broker: string): string {
   );
 }
 
-function attributesOf(message: OutgoingMessage, source: string | undefined): Record<string, string> {
-  const { facts, headers } = factsOf(message, source);
+function attributesOf(message: OutgoingMessage, target: SqsTarget, broker: Broker): Attributes {
+  const { facts, headers } = factsOf(message, target.source);
+  if (target.format !== 'plain') return { attributes: packedAttributes(facts, headers, broker) };
+  try {
+    return toPlainAttributes(facts, headers, broker);
+  } catch (error) {
+    throw error instanceof MessageRefused ? new Rejected(error.message) : error;
+  }
+}
+
+function packedAttributes(facts: Facts, headers: Headers, broker: Broker): Record<string, string> {
   const attributes: Record<string, string> = {};
   const packed: [string, string][] = Object.entries(headers);
   for (const [fact, name] of attributeNames) {
     const value = facts[fact];
     if (value === undefined) continue;
     // An attribute cannot be empty or hold certain characters, but JSON can.
-    if (value === '' || unsendable(value)) packed.push([name, value]);
-    else attributes[name] = value;
+    if (acceptsValue(broker, value)) attributes[name] = value;
+    else packed.push([name, value]);
   }
   if (packed.length > 0) {
-    attributes[names.headers] = escapeNoncharacters(JSON.stringify(Object.fromEntries(packed)));
+    const json = escapeNoncharacters(JSON.stringify(Object.fromEntries(packed)));
+    attributes[names.headers] = broker === 'SNS' ? escapeBeyondFfff(json) : json;
   }
   return attributes;
-}
-
-function sizeOf(body: string, attributes: Readonly<Record<string, string>>): number {
-  let bytes = Buffer.byteLength(body);
-  for (const [name, value] of Object.entries(attributes)) {
-    bytes += name.length + 'String'.length + Buffer.byteLength(value);
-  }
-  return bytes;
 }

@@ -1,0 +1,61 @@
+/** The checks at `add` that depend on the destination's broker and format. */
+import { MessageRefused } from '../core/errors.ts';
+import { attributeBytes, type Broker } from './envelope/attributes.ts';
+import { factsOf } from './envelope/names.ts';
+import { toPlainAttributes } from './envelope/plain-attributes.ts';
+import {
+  type DestinationLimits,
+  eventBridgeDetailType,
+  eventBridgeLevels,
+  eventBridgeNesting,
+  room,
+  transports,
+} from './limits.ts';
+import type { OutboxRow } from './message.ts';
+import { nesting } from './serialise.ts';
+
+/**
+ * Throws `MessageRefused` if the relay could never publish the row.
+ * @param known the destination's limits. Without them, the row must fit both SQS and EventBridge
+ */
+export function refuseUndeliverable(row: OutboxRow, known: DestinationLimits | undefined): void {
+  const plain = known?.format === 'plain';
+  // Assuming SNS for an unknown destination would refuse messages that queues and buses carry.
+  const types: (keyof typeof transports)[] = known
+    ? [known.custom ? 'custom' : known.type]
+    : ['sqs', 'eventbridge'];
+  for (const type of types) {
+    const transport = transports[type];
+    const limit = known?.maxBytes ?? transport.maxBytes;
+    const hasPlainAttributes = plain && (type === 'sqs' || type === 'sns');
+    const bytes = hasPlainAttributes ? plainBytes(row, transports[type].name) : transport.bytesOf(row);
+    if (bytes <= limit) continue;
+    const whole = `${type === 'custom' ? '' : 'including headers and envelope '}(${transport.name}'s limit)`;
+    throw new MessageRefused('payload', `at most ${limit} bytes ${whole}`, `${bytes} bytes`);
+  }
+  if (known?.type === 'eventbridge') refuseForEventBridge(row, plain);
+}
+
+/** Measures the attributes that the relay will send, and so refuses the same headers. Only the source is not known yet. */
+function plainBytes(row: OutboxRow, broker: Broker): number {
+  const message = { ...row, headers: row.headers ?? {}, replay: 0 };
+  const { facts, headers } = factsOf(message, 's'.repeat(room.source));
+  return Buffer.byteLength(row.payload) + attributeBytes(toPlainAttributes(facts, headers, broker));
+}
+
+function refuseForEventBridge({ messageType, payload }: OutboxRow, plain: boolean): void {
+  if (messageType.length > eventBridgeDetailType) {
+    const limit = `at most ${eventBridgeDetailType} characters (EventBridge's DetailType limit)`;
+    throw new MessageRefused('messageType', limit, `${messageType.length} characters`);
+  }
+  if (plain && !payload.startsWith('{')) {
+    const actual = payload.startsWith('[') ? 'an array' : 'a string, a number, a boolean or null';
+    throw new MessageRefused('payload', 'a JSON object in the plain format on EventBridge', actual);
+  }
+  const levels = nesting(payload);
+  const deepest = plain ? eventBridgeLevels : eventBridgeNesting;
+  if (levels > deepest) {
+    const limit = `nested at most ${deepest} levels deep for EventBridge`;
+    throw new MessageRefused('payload', limit, `${levels} levels deep`);
+  }
+}
