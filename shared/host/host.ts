@@ -12,6 +12,11 @@ export interface HostOptions {
   readonly pollSeconds?: number;
   /** The limit for one run, and so for one message. It is the equivalent of a Lambda timeout. @default 60 */
   readonly timeoutSeconds?: number;
+  /**
+   * How long running handlers may go on after a stop. They are then cancelled and their messages released, and 0 does
+   * that at once. The other hosts only finish their current step. @default 30
+   */
+  readonly drainSeconds?: number;
   /** Serves `/health` and `/live`. Hosts in one process can share a port, and 0 picks a free one. @default no server */
   readonly healthPort?: number;
   /** Use `0.0.0.0` if probes come from outside the container. @default '127.0.0.1' */
@@ -24,6 +29,7 @@ export interface HostOptions {
 export const hostRules = {
   pollSeconds: between(0.01, 900),
   timeoutSeconds: between(5, 43_200),
+  drainSeconds: between(0, 43_200),
   healthPort: whole(0, 65_535),
   healthAddress: text(),
   stopOnSignals: flag,
@@ -36,7 +42,7 @@ export interface Host {
   /** Resolves once the host has drained and closed its connections. Never rejects. */
   readonly stopped: Promise<void>;
   health(): Health;
-  /** Starts no new work, gives running work up to 30 s, and releases the rest. Returns `stopped`. */
+  /** Starts no new work, gives running work up to `drainSeconds`, and releases the rest. Returns `stopped`. */
   stop(): Promise<void>;
 }
 
@@ -48,6 +54,7 @@ export async function startHost(tasks: readonly Task[], options: HostOptions): P
   const {
     pollSeconds = defaults.pollSeconds,
     timeoutSeconds = 60,
+    drainSeconds = defaults.drainSeconds,
     healthPort,
     healthAddress = '127.0.0.1',
   } = options;
@@ -55,7 +62,8 @@ export async function startHost(tasks: readonly Task[], options: HostOptions): P
   const server = healthPort === undefined ? undefined : await serveHealth(workers, healthPort, healthAddress);
   const stopping = new AbortController();
   setMaxListeners(0, stopping.signal);
-  workers.push(...tasks.map((task) => new Worker(task, { pollSeconds, timeoutSeconds }, stopping.signal)));
+  const timing = { pollSeconds, timeoutSeconds, drainSeconds };
+  workers.push(...tasks.map((task) => new Worker(task, timing, stopping.signal)));
   const signals = options.stopOnSignals === false ? [] : ['SIGTERM', 'SIGINT'];
   const unlisten = stopOnSignals(signals, stop);
 

@@ -34,6 +34,7 @@ export interface Task {
 interface Timing {
   readonly pollSeconds: number;
   readonly timeoutSeconds: number;
+  readonly drainSeconds: number;
 }
 
 const SWEEP_MS = 60_000;
@@ -61,7 +62,8 @@ export class Worker {
     return this.#stuckAt && this.#stuckAt.remainingMs() < 0 ? 'stuck' : this.#state;
   }
 
-  async #loop(task: Task, { pollSeconds, timeoutSeconds }: Timing): Promise<void> {
+  async #loop(task: Task, timing: Timing): Promise<void> {
+    const { pollSeconds } = timing;
     const signal = this.#signal;
     const backoff = { firstSeconds: pollSeconds, factor: 2, maxSeconds: MAX_BACKOFF_SECONDS };
     let nextSweep = Deadline.in(0);
@@ -71,7 +73,7 @@ export class Worker {
       if (sweep) nextSweep = Deadline.in(SWEEP_MS);
       // Counted from the start, so a run that ran out of time is followed at once.
       const nextPoll = Deadline.in(pollSeconds * 1000);
-      const more = await this.#turn(task, sweep, timeoutSeconds * 1000);
+      const more = await this.#turn(task, sweep, timing);
       failures = this.#state === 'failing' ? failures + 1 : 0;
       if (more) continue;
       const ms = failures > 0 ? backoffSeconds(failures, backoff) * 1000 : nextPoll.remainingMs();
@@ -79,7 +81,9 @@ export class Worker {
     }
   }
 
-  async #turn(task: Task, sweep: boolean, timeoutMs: number): Promise<boolean> {
+  async #turn(task: Task, sweep: boolean, timing: Timing): Promise<boolean> {
+    const timeoutMs = timing.timeoutSeconds * 1000;
+    const drainMs = timing.drainSeconds * 1000;
     // A signal per turn, so that listeners left on it do not pile up for the life of the process.
     const turn = new AbortController();
     const { signal } = turn;
@@ -89,7 +93,12 @@ export class Worker {
     const context = (): InvocationContext => {
       const deadline = Deadline.in(timeoutMs);
       this.#stuckAt = Deadline.in(timeoutMs + STUCK_AFTER_MS);
-      return { ...identity, shutdown: signal, getRemainingTimeInMillis: () => deadline.remainingMs() };
+      return {
+        ...identity,
+        shutdown: signal,
+        drainMs,
+        getRemainingTimeInMillis: () => deadline.remainingMs(),
+      };
     };
     try {
       const more = await task.run({ sweep, signal, context });

@@ -132,10 +132,10 @@ class Attempt<Tx, T> {
   }
 
   async run(work: AttemptWork<Tx, T>): Promise<AttemptEnd<T>> {
-    const { signal, drainMs, leaseLost } = this.#options;
+    const { signal, leaseLost } = this.#options;
     if (leaseLost?.aborted) return failed('not started', LEASE_LOST);
     const { promise: end, resolve } = Promise.withResolvers<AttemptEnd<T>>();
-    const drain = (): void => this.#cutAfter(signal.reason instanceof Halt ? 0 : drainMs, resolve);
+    const drain = (): void => this.#cutAfter(drainTime(this.#options), resolve);
     // A renewal that waited for our commit finds the message finished and reports it as lost. So never cut a commit.
     const lose = () => this.#state === 'committing' || this.#cutAfter(0, resolve);
     leaseLost?.addEventListener('abort', lose);
@@ -241,6 +241,12 @@ class Attempt<Tx, T> {
     const failure = interruption(this.#options) ?? this.#interrupted ?? whyCut(this.#options, this.#thrown);
     return this.#endedInside() ?? { kind: 'failure', failure };
   }
+}
+
+/** How long the work may go on once `signal` is aborted. */
+function drainTime({ signal, drainMs, renewedLeaseMs = Infinity }: AttemptOptions<unknown>): number {
+  if (signal.reason instanceof Halt) return 0;
+  return signal.reason instanceof NotRenewed ? Math.min(drainMs, renewedLeaseMs / 4) : drainMs;
 }
 
 /** What stops the work before its time is up, if anything does. */

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Instant, instant, since } from '../../core/deadline.ts';
-import { defaults } from '../../core/defaults.ts';
 import { errorText } from '../../core/error-text.ts';
 import type { Logger } from '../../core/telemetry.ts';
 import { NotRenewed } from '../attempt/attempt.ts';
@@ -21,8 +20,8 @@ export type KeepLeased = (
 
 /**
  * Handling options for a run that can outlast its leases. If no renewal succeeds for half a lease, the run shuts down and
- * drains for a quarter more. So a handler is cancelled before another worker can claim its message. A lease that is
- * gone all the same, after a freeze or a failover, cancels its handler at once.
+ * drains for at most a quarter more. So a handler is cancelled before another worker can claim its message. A lease that
+ * is gone all the same, after a freeze or a failover, cancels its handler at once.
  */
 export function renewedLeases(
   store: Pick<FullInboxStore, 'renew'>,
@@ -31,6 +30,8 @@ export function renewedLeases(
   logger: Logger,
 ) {
   const expiring = new AbortController();
+  const stopAtMs = leaseMs / 2;
+  const cancelAtMs = leaseMs * 0.75;
 
   const keepLeased: KeepLeased = async (messages, asked, work) => {
     const leases = new Map(messages.map(({ rowId }) => [rowId, new AbortController()]));
@@ -41,9 +42,10 @@ export function renewedLeases(
     function checkAge(): void {
       const ageMs = since(renewed);
       clearTimeout(timer);
-      if (ageMs < leaseMs / 2) timer = setTimeout(checkAge, leaseMs / 2 - ageMs);
-      else expiring.abort(new NotRenewed());
-      if (ageMs >= leaseMs * 0.75) for (const lease of leases.values()) lease.abort();
+      if (ageMs >= stopAtMs) expiring.abort(new NotRenewed());
+      // A run that was already draining for a stop may have more time left than its leases.
+      if (ageMs >= cancelAtMs) for (const lease of leases.values()) lease.abort();
+      else timer = setTimeout(checkAge, (ageMs < stopAtMs ? stopAtMs : cancelAtMs) - ageMs);
     }
 
     async function renewUntilDone(): Promise<void> {
@@ -69,6 +71,5 @@ export function renewedLeases(
     });
     await Promise.all([renewUntilDone(), working]);
   };
-  const drainMs = Math.min(defaults.drainSeconds * 1000, leaseMs / 4);
-  return { leaseMs, keepLeased, drainMs, signal: AbortSignal.any([shutdown, expiring.signal]) };
+  return { leaseMs, keepLeased, signal: AbortSignal.any([shutdown, expiring.signal]) };
 }

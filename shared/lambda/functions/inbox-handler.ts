@@ -186,7 +186,7 @@ function ownWaker<Tx>({ settings, types }: Started<Tx>, { telemetry }: Invocatio
 
 function bindTypes<Tx>(
   { engine, types, oneAtATime, settings, connections, consumer, parallelism }: Started<Tx>,
-  { deadline, signal, telemetry, onHost, harness }: Invocation,
+  { deadline, signal, drainMs, telemetry, onHost, harness }: Invocation,
   ofRun: Pick<HandleOptions<unknown, Tx>, 'owner' | 'wake' | 'onLastSurvey'>,
 ): HandleOptions<unknown, Tx>[] {
   const relay = relayWaker(settings, telemetry.logger);
@@ -212,6 +212,7 @@ function bindTypes<Tx>(
     leaseMs,
     deadline,
     signal,
+    drainMs,
     telemetry,
     ...ofRun,
     ...(renews && renewedLeases(connections.inbox, minimumSeconds * 1000, signal, telemetry.logger)),

@@ -1,4 +1,5 @@
 import { Deadline } from '../../core/deadline.ts';
+import { defaults } from '../../core/defaults.ts';
 import { untilDeadline } from '../../core/time-limit.ts';
 import { readSettings, type Settings } from '../settings/environment.ts';
 import { withOwnPools } from './connections.ts';
@@ -13,6 +14,8 @@ export interface InvocationContext extends InvocationIdentity {
   getRemainingTimeInMillis?(): number;
   /** Set by a host that decides for itself when to stop. It replaces SIGTERM. */
   readonly shutdown?: AbortSignal;
+  /** @internal A host's `drainSeconds`. */
+  readonly drainMs?: number;
   /** @internal A host learns through it what a handler serves. The context also passes through middy and other wrappers. */
   readonly serves?: (lanes: readonly ServedLane[]) => void;
 }
@@ -29,6 +32,8 @@ export interface Invocation {
   readonly deadline: Deadline;
   /** Aborted when the process is asked to end, or closes its connections. */
   readonly signal: AbortSignal;
+  /** How long running work may go on after that. */
+  readonly drainMs: number;
   readonly telemetry: InvocationTelemetry;
   /** True in a long-lived process, outside Lambda. */
   readonly onHost: boolean;
@@ -50,6 +55,7 @@ export async function invocation<Result>(
           work({
             deadline,
             signal: AbortSignal.any([shutdown, closed]),
+            drainMs: context?.drainMs ?? defaults.drainSeconds * 1000,
             telemetry,
             onHost: context?.shutdown !== undefined,
             harness: harnessOf(context),

@@ -98,6 +98,24 @@ test('stop lets the running message commit, and leaves the others untouched', as
   await expect(status(host.healthPort, '/health')).rejects.toThrow();
 });
 
+test.for([60, 3_600])(
+  'with drainSeconds 0, stop releases a running message without using an attempt (timeout %i s)',
+  async (timeoutSeconds) => {
+    const { settings } = await system();
+    await db.inbox.ingest([inboxRow()]);
+    const began = Promise.withResolvers<void>();
+    const handler = inboxHandler({ messageType: 'order.placed', settings }, () => {
+      began.resolve();
+      // The default drain would let this commit.
+      return sleep(20_000, undefined, { ref: false });
+    });
+    const host = await startHandlers({ handlers: [handler], drainSeconds: 0, timeoutSeconds });
+    await began.promise;
+    await host.stop();
+    expect(await db.rows('inbox')).toMatchObject([{ state: 0, retry_count: 0 }]);
+  },
+);
+
 test('while the database is down, ingest is unhealthy but live, leaves the queue alone, and then recovers', async () => {
   const proxy = await tcpProxy(db.url);
   onTestFinished(() => proxy.close());
@@ -221,6 +239,7 @@ test('mistakes are refused at the start', async () => {
   const { queue, settings } = await system();
   await expect(startIngest({ settings, queueUrl: queue.url })).rejects.toThrow('source must be set');
   await expect(startRelay({ settings, helthPort: 1 } as object)).rejects.toThrow('did you mean healthPort');
+  await expect(startRelay({ settings, drainSeconds: -1 })).rejects.toThrow('drainSeconds must be');
   await expect(startHandlers({ handlers: [] })).rejects.toThrow('created with inboxHandler');
   await expect(startRelay({ settings, healthPort: Number(new URL(sqs.endpoint).port) })).rejects.toThrow(
     'EADDRINUSE',

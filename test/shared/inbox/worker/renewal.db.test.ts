@@ -29,3 +29,24 @@ test('a handler that is cancelled because its lease was not renewed is told so, 
   expect(told).toBe('The lease could not be renewed');
   expect(telemetry.lines).toEqual([expect.stringMatching(/interrupted.*The lease could not be renewed/)]);
 });
+
+test('a drain may outlast a quarter of the lease, but not a lease that is no longer renewed', async () => {
+  await db.inbox.ingest([inboxRow({ messageType: 'export' })]);
+  const [skip, telemetry, stop] = [stopClock(), recorder(), new AbortController()];
+  const cancelled: boolean[] = [];
+  const handler = (_, { signal }) => {
+    stop.abort();
+    for (const ms of [400_000, 50_000, 1]) {
+      skip(ms);
+      cancelled.push(signal.aborted);
+    }
+    return hang();
+  };
+  await handlingOn(db).handlerOf(db.inbox)(handler, {
+    ...renewedLeases(db.inbox, 600_000, stop.signal, telemetry.logger),
+    messageType: 'export',
+    drainMs: 3_000_000,
+    deadline: Deadline.in(3_600_000),
+  });
+  expect([cancelled[0], cancelled[2]]).toEqual([false, true]);
+});
