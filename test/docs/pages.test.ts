@@ -37,6 +37,10 @@ it.each(pages)('the links of %s lead somewhere', (page) => {
   expect(broken.map(([link]) => link)).toEqual([]);
 });
 
+it("the changelog's top heading names the package's version", () => {
+  expect(/^## (.*)/m.exec(read('CHANGELOG.md'))?.[1]).toBe(JSON.parse(read('package.json')).version);
+});
+
 it('the changelog has a section for each recorded release', () => {
   const releases = globSync('[0-9]*', { cwd: join(root, 'test/releases') });
   expect(releases).toContain('0.1.0');

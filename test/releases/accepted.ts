@@ -51,6 +51,7 @@ export const acceptedInApi: Accepted = {
     [/ defineMessages is gone or/, GENERIC],
   ],
   '0.4.0': [[/ defineMessages is gone or/, GENERIC]],
+  '0.5.0': [[/ defineMessages is gone or/, GENERIC]],
 };
 
 export const acceptedInCli: Accepted = {
