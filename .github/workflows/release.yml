@@ -62,6 +62,9 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
         run: |
-          gh release view "$GITHUB_REF_NAME" > /dev/null ||
-            gh release create "$GITHUB_REF_NAME" --verify-tag --notes 'See CHANGELOG.md.'
-          gh release upload "$GITHUB_REF_NAME" relaybox-*.tgz --clobber
+          # An immutable release takes no file once it is published, so a new release gets the tarball at once.
+          if gh release view "$GITHUB_REF_NAME" > /dev/null; then
+            gh release upload "$GITHUB_REF_NAME" relaybox-*.tgz --clobber
+          else
+            gh release create "$GITHUB_REF_NAME" relaybox-*.tgz --verify-tag --notes 'See CHANGELOG.md.'
+          fi
