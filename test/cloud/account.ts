@@ -9,13 +9,19 @@ import { must, textOf } from './steps.ts';
 /** The idle trial. docs/deploying.md has the same figure. */
 const PRICE_OF_A_DAY = '$1.60';
 const BOOTSTRAP_VERSION = '/cdk-bootstrap/hnb659fds/version';
+/** The CDK gets one fixed set of credentials (see `Programs`). Other callers outlast it in the CDK's roles. */
+const ROOT_WARNING = `Warning: you are signed in as the root user, who cannot assume the CDK's roles. So one set of your credentials
+must last for the whole deployment, and a set from "aws login" lasts only 15 minutes. The deployment would then
+fail, and this test would destroy the stack. Sign in as an IAM user or role with administrator's rights instead.
+`;
 
 /** The caller's own account. This only reads, and throws unless the caller agrees to go on. */
 export async function openAccount(cleanups: (() => unknown)[]): Promise<Stage> {
   const aws = new Aws(await callersAccess());
   cleanups.push(() => aws.close());
   const { region, endpoint } = aws.access;
-  const account = field(await aws.query('sts', 'GetCallerIdentity'), 'Account');
+  const caller = await aws.query('sts', 'GetCallerIdentity');
+  const account = field(caller, 'Account');
   // Lambda keeps only the start of a longer name, and we find leftovers by this name.
   const stackName = `RelayboxTest-${randomBytes(4).toString('hex')}`;
   console.log(`This deploys Relaybox's trial, breaks it on purpose, and destroys it. Allow two hours.
@@ -31,6 +37,7 @@ The uploaded code stays in the CDK's bootstrap bucket. Your other resources are 
     await isBootstrapped(aws),
     `This region needs the CDK's bootstrap stack. Other apps share that stack, so create it yourself:\n\n  npx cdk bootstrap aws://${account}/${region}\n\nNothing was created.`,
   );
+  if (field(caller, 'Arn').endsWith(':root')) console.log(ROOT_WARNING);
   must(await agrees('Type "yes" to create the stack: '), 'Nothing was created.');
   keepSecret(account);
   return { place: 'aws', aws, stackName, settings: {}, limitMinutes: 60 };

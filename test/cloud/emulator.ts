@@ -33,7 +33,7 @@ export async function startEmulator(endpoint: string | undefined): Promise<Emula
     // A separate process group lets us stop its functions along with it.
     detached: true,
     stdio: ['ignore', log, log],
-    env: { ...environment(port), TMPDIR: own },
+    env: environment(port, own),
   });
   closeSync(log);
   // Stop the emulator however this process exits.
@@ -77,11 +77,14 @@ async function answers(url: string): Promise<true | undefined> {
 }
 
 /** MiniStack hands its own environment on to the functions, so it gets no more than it needs. */
-function environment(port: number): Record<string, string> {
+function environment(port: number, folder: string): Record<string, string> {
   return {
     // The first Node on the path runs the functions, so put ours there.
     PATH: [dirname(process.execPath), process.env['PATH'] ?? ''].join(':'),
-    HOME: process.env['HOME'] ?? '/',
+    // A profile in the caller's home could make the SDK ignore the endpoints below.
+    HOME: folder,
+    TMPDIR: folder,
+    AWS_EC2_METADATA_DISABLED: 'true',
     PYTHONUNBUFFERED: '1',
     BIND_HOST: '127.0.0.1',
     GATEWAY_PORT: String(port),

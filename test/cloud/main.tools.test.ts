@@ -82,7 +82,18 @@ describe.skipIf(process.platform !== 'linux')('with --aws', { timeout }, () => {
 
     expect(await run.code).toBe(1);
     expect(run.output()).toContain('Nothing was created');
+    expect(run.output()).not.toContain('root user');
     expect(account.actions).toEqual(READS);
+  });
+
+  test('it warns the root user of short-lived credentials before it asks', async () => {
+    const account = await FakeAccount.start();
+    account.caller = 'root';
+    const run = start(account, { terminal: false });
+    run.endInput();
+
+    await run.code;
+    expect(run.output()).toMatch(/root user.*15 minutes.*Type "yes"/s);
   });
 
   test('it prints the bootstrap command, and stops', async () => {

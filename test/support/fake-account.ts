@@ -30,6 +30,7 @@ const refusal = (Code: string, Message: string): Answer => [
 export class FakeAccount {
   endpoint = '';
   readonly calls: { readonly action: string; readonly key: string; readonly stack: string | null }[] = [];
+  caller = 'user/a';
   bootstrapped = true;
   stackName = '';
   /** Undefined while there is no stack. */
@@ -91,7 +92,7 @@ export class FakeAccount {
     const snapshot = (id: string) => tags({ DBSnapshot: tags({ DBSnapshotIdentifier: id }) });
     if (call.startsWith('cloudformation')) return this.#cloudFormation(fields);
     if (call === 'sts GetCallerIdentity')
-      return tags({ Account: ACCOUNT, Arn: `arn:aws:iam::${ACCOUNT}:user/a` });
+      return tags({ Account: ACCOUNT, Arn: `arn:aws:iam::${ACCOUNT}:${this.caller}` });
     if (call === 'rds DescribeDBSnapshots' && !fields.has('Marker'))
       return snapshot('theirs') + tags({ Marker: 'more' });
     if (call === 'rds DescribeDBSnapshots') return snapshot(`${this.stackName.toLowerCase()}-final`);
