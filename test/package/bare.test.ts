@@ -27,10 +27,10 @@ describe('the package, in a project without the optional peers', () => {
       RELAYBOX_INBOX_SOURCE: 'shop',
     });
 
-  async function compile(name: string, options: Record<string, unknown>): Promise<string> {
+  async function compile(name: string, options: Record<string, unknown>, include = ['src']): Promise<string> {
     const config = {
       compilerOptions: { target: 'ES2023', strict: true, types: ['node'], rootDir: 'src', ...options },
-      include: ['src'],
+      include,
     };
     writeFileSync(join(project, name), JSON.stringify(config));
     return await inProject(process.execPath, ['node_modules/typescript/bin/tsc', '-p', name]);
@@ -87,6 +87,11 @@ describe('the package, in a project without the optional peers', () => {
     }).catch((error: Error) => error.message);
     const ours = /^(src|node_modules\/relaybox)\/.*error TS.*$/gm;
     expect(output.match(ours) ?? []).toEqual([]);
+  });
+
+  it('compiles a program without middy, and checks every library', async () => {
+    const include = ['src/write-invoice.ts', 'src/audit.ts'];
+    await compile('tsconfig.plain.json', { module: 'NodeNext', noEmit: true, skipLibCheck: false }, include);
   });
 
   it('says what to install for relaybox local', async () => {

@@ -1,5 +1,3 @@
-// biome-ignore syntax/correctness/noTypeOnlyImportAttributes: middy has no CommonJS types, so ours must ask for its ES module.
-import type { MiddlewareObj } from '@middy/core' with { 'resolution-mode': 'import' };
 import type { Context } from 'aws-lambda';
 import { TransactionError } from '../../core/errors.ts';
 import { between, callable } from '../../core/input.ts';
@@ -51,11 +49,29 @@ export interface TransactionalOptions<Messages extends Catalogue = Catalogue>
 
 const rules = { ...managedRules, rollbackOn: callable, timeoutEarlyInMillis: between(0, 900_000) };
 
+/** What middy passes to a hook. */
+interface MiddyRequest<HandlerContext> {
+  event: unknown;
+  context: HandlerContext;
+  response: unknown;
+  earlyResponse?: unknown;
+  error: Error | null | undefined;
+  internal: Record<never, never>;
+}
+
+// biome-ignore lint/suspicious/noExplicitAny: as in middy. Any other type would refuse a program that calls or wraps a hook.
+type MiddyHook<HandlerContext> = (request: MiddyRequest<HandlerContext>) => any;
+
+/** The shape of middy's `MiddlewareObj`. Middy's declarations need `skipLibCheck`, so ours must not import them. */
+interface Middleware<HandlerContext> {
+  before?: MiddyHook<HandlerContext>;
+  after?: MiddyHook<HandlerContext>;
+  onError?: MiddyHook<HandlerContext>;
+  name?: string;
+}
+
 /** A middleware that gives the handler behind it `relaybox: { tx, outbox }` in its context. */
-export type TransactionalMiddleware<Tx, Messages extends Catalogue = Catalogue> = MiddlewareObj<
-  unknown,
-  unknown,
-  Error,
+export type TransactionalMiddleware<Tx, Messages extends Catalogue = Catalogue> = Middleware<
   Context & TransactionalContext<Tx, Messages>
 >;
 
