@@ -11,7 +11,7 @@ import { SnsAction } from 'aws-cdk-lib/aws-cloudwatch-actions';
 import { PolicyStatement, ServicePrincipal } from 'aws-cdk-lib/aws-iam';
 import { type ITopic, TopicPolicy } from 'aws-cdk-lib/aws-sns';
 import { Construct, type IConstruct } from 'constructs';
-import { type AlarmName, type AlarmRule, catalog } from './catalog.ts';
+import { type AlarmName, type AlarmRule, type BadPeriods, catalog } from './catalog.ts';
 import type { MonitoringProps } from './parts.ts';
 
 /** CloudWatch's limit for one metric math alarm. */
@@ -35,6 +35,8 @@ interface AlarmOptions extends Pick<AlarmRule, 'when'> {
 interface Member {
   readonly name: string;
   readonly metric: Metric;
+  /** A shared alarm takes the longest window of its members. @default - the catalog's */
+  readonly when?: BadPeriods;
   /** The alarm goes into this construct's stack. That stack depends on ours, so the reverse would be a cycle. */
   readonly beside: IConstruct;
 }
@@ -75,7 +77,7 @@ export class Alarms {
   #create(scope: Construct, id: string, name: AlarmName, metric: IMetric, options: AlarmOptions): void {
     const { threshold = 1, heartbeat, members = [] } = options;
     const rule: AlarmRule = catalog[name];
-    const [bad, outOf] = options.when ?? rule.when ?? [1, 1];
+    const [bad, outOf] = options.when ?? longestWindow(members) ?? rule.when ?? [1, 1];
     const isQuery = metric instanceof MathExpression && metric.expression.startsWith('SELECT');
     const visible = isQuery ? Math.floor(QUERY_WINDOW_SECONDS / metric.period.toSeconds()) : outOf;
     const alarm = new Alarm(scope, id, {
@@ -122,6 +124,11 @@ export class Alarms {
     const id = Names.uniqueId(this.#scope);
     return stack.node.tryFindChild(id) ?? new Construct(stack, id);
   }
+}
+
+function longestWindow(members: readonly Member[]): BadPeriods | undefined {
+  const windows = members.map(({ when }) => when).filter((when) => when !== undefined);
+  return windows.toSorted(([, one], [, other]) => other - one)[0];
 }
 
 function highest(label: string, members: readonly Member[]): MathExpression {

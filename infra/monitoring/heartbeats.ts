@@ -20,13 +20,13 @@ export function addHeartbeats(alarms: Alarms, props: MonitoringProps): void {
   const { maintain, relay, level, deployedBy } = props;
   const add = (name: AlarmName, metric: IMetric, periods: number) =>
     alarms.add(name, metric, { heartbeat: true, when: [periods, periods] });
-  add('MaintainNotRunning', successes(maintain, props), silentPeriods(maintain));
+  add('MaintainNotRunning', successes(maintain, props), periodsToWait(maintain));
   if (level === 'full') {
-    add('RelayNotRunning', successes(relay, props), silentPeriods(relay));
+    add('RelayNotRunning', successes(relay, props), periodsToWait(relay));
     return;
   }
   if (!hasKnownSchedule(relay)) return;
-  const periods = Math.max(silentPeriods(relay), unreportedPeriods(relay));
+  const periods = periodsToWait(relay);
   if (isSwitchedOff(relay) || periods * periodOf(relay).toSeconds() > LONGEST_WINDOW_SECONDS) return;
   // CloudWatch bills each metric of an alarm. So an alarm that counts deployments leaves the errors to `FunctionErrors`.
   add('RelayNotRunning', successes(relay, props, { countsErrors: deployedBy === undefined }), periods);
@@ -58,15 +58,19 @@ function periodOf({ every }: ScheduledPart): Duration {
   return wholeMinutes(every.toSeconds());
 }
 
+function periodsToWait(part: ScheduledPart): number {
+  return Math.max(silentPeriods(part), unreportedPeriods(part));
+}
+
 /** A schedule is accurate only to the minute, so a one-minute period may be empty by chance. */
 function silentPeriods(part: ScheduledPart): number {
   return periodOf(part).toMinutes() === 1 ? 5 : 3;
 }
 
-/** Lambda reports an invocation only when it ends, and a busy relay runs until its timeout. */
+/** Lambda reports an invocation only when it ends, and a busy function runs until its timeout. */
 function unreportedPeriods(part: ScheduledPart): number {
   const timeout = timeoutOf(part);
-  if (timeout === undefined || timeout.isUnresolved()) return 0;
+  if (timeout === undefined || timeout.isUnresolved() || !hasKnownSchedule(part)) return 0;
   return Math.ceil(timeout.toSeconds() / periodOf(part).toSeconds()) + 2;
 }
 

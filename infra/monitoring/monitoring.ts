@@ -22,7 +22,7 @@ import {
   type MonitoringProps,
   timeoutOf,
 } from './parts.ts';
-import { failuresWindow, lastingWindow } from './windows.ts';
+import { failuresWindow, lastingWindow, seeingTimeouts } from './windows.ts';
 
 const OLD_TRANSACTION_SECONDS = 900;
 const MANY_DEAD_ROWS = 1_000_000;
@@ -61,21 +61,26 @@ export class Monitoring extends MonitoringMembers {
   addFunction(part: FunctionPart): void {
     const { name, function: fn } = part;
     const { period, when } = failuresWindow(this.#props);
+    const late = seeingTimeouts(part, { period, when });
     const member = (metricName: string, statistic?: string) => ({
       name,
       beside: fn,
       metric: functionMetric(part, metricName, statistic).with({ period }),
     });
     if (this.#isInOurStack(fn)) this.#graphed.functions.push(part);
-    this.#alarms.addMember('FunctionErrors', member('Errors'), { when });
+    this.#alarms.addMember('FunctionErrors', { ...member('Errors'), when: late });
     if (this.#props.level !== 'full') return;
-    this.#alarms.addMember('FunctionThrottles', member('Throttles'), { when });
+    this.#alarms.addMember('FunctionThrottles', { ...member('Throttles'), when });
     const drops = functionMetric(part, 'RecursiveInvocationsDropped');
     this.#alarms.addMember('RecursionDrops', { name, beside: fn, metric: drops });
     const timeout = timeoutOf(part);
     if (timeout === undefined) return;
     const threshold = timeout.toMilliseconds() - NEAR_TIMEOUT_MS;
-    this.#alarms.addMember('FunctionTimeouts', member('Duration', 'Maximum'), { threshold, when });
+    this.#alarms.addMember(
+      'FunctionTimeouts',
+      { ...member('Duration', 'Maximum'), when: late },
+      { threshold },
+    );
   }
 
   /** Watches a function, the queue that it reads, and that queue's dead-letter queue. */

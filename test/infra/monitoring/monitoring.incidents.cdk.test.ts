@@ -2,7 +2,7 @@ import { Duration } from 'aws-cdk-lib';
 import type { CfnFunction } from 'aws-cdk-lib/aws-lambda';
 import { describe, expect, it, vi } from 'vitest';
 import type { MonitoringProps } from '../../../infra/monitoring/parts.ts';
-import { type Data, pagesOf, type Series } from '../../support/infra/alarm-evaluator.ts';
+import { type Data, pagesOf, reportedAfter, type Series } from '../../support/infra/alarm-evaluator.ts';
 import { alarmsOf, monitored, type TemplateAlarm, textOf } from '../../support/infra/monitoring-parts.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
@@ -12,8 +12,13 @@ type Change = (parts: MonitoringProps) => Partial<MonitoringProps>;
 /** The essential alarms of a deployment whose schedules run every so many minutes. */
 function alarmsEvery(minutes: number, change: Change = () => ({})): Record<string, TemplateAlarm> {
   const every = Duration.minutes(minutes);
+  const timeout = Duration.minutes(1);
   const { stack } = monitored((parts) => {
-    const scheduled = { ...parts, relay: { ...parts.relay, every }, maintain: { ...parts.maintain, every } };
+    const scheduled = {
+      ...parts,
+      relay: { ...parts.relay, every },
+      maintain: { ...parts.maintain, every, timeout },
+    };
     return { ...scheduled, level: 'essential', ...change(scheduled) };
   });
   return alarmsOf(stack);
@@ -130,6 +135,38 @@ it.each([
   const full = alarmsEvery(1, () => ({ level: 'full' }));
   expect(pages(name, { [metric]: during(2, value) }, full)).toEqual([]);
   expect(pages(name, { [metric]: during(3, value) }, full)).toEqual([2]);
+});
+
+describe('a function with a timeout of 15 minutes, which Lambda reports that late', () => {
+  const timeout = Duration.minutes(15);
+  const slow = (sweepMinutes: number, level: 'essential' | 'full') =>
+    alarmsEvery(sweepMinutes, ({ relay, maintain }) => ({
+      level,
+      relay: { ...relay, timeout },
+      maintain: { ...maintain, timeout },
+    }));
+  const [essential, full] = [slow(1, 'essential'), slow(1, 'full')];
+
+  it('pages when it keeps timing out, although the functions that share its alarm report no errors', () => {
+    const data = { 'Relay Errors': reportedAfter(15, lasting()), 'Handler Errors': () => 0 };
+    expect(pages('FunctionErrors', data, essential)).toEqual([17]);
+    expect(pages('FunctionErrors', data, slow(10, 'essential'))).toEqual([20]);
+  });
+
+  it('does not make the shared alarm page for an error every ten minutes', () => {
+    expect(pages('FunctionErrors', { 'Handler Errors': onceEvery(10) }, essential)).toEqual([]);
+  });
+
+  it('pages for its timeouts at the full level', () => {
+    const data = { 'Relay Duration': reportedAfter(15, lasting(900_000)) };
+    expect(pages('FunctionTimeoutsRelay', data, full)).toEqual([17]);
+  });
+
+  it.each(['Relay', 'Maintain'])('%sNotRunning stays silent while every run takes that long', (name) => {
+    const data = { [`${name} Invocations`]: reportedAfter(15, always) };
+    expect(pages(`${name}NotRunning`, data, essential)).toEqual([]);
+    expect(pages(`${name}NotRunning`, data, full)).toEqual([]);
+  });
 });
 
 describe('with slow schedules', () => {

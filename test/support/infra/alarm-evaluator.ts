@@ -5,10 +5,15 @@
  */
 import type { TemplateAlarm, TemplateMetric, TemplateStat } from './monitoring-parts.ts';
 
-/** A metric's data point in each minute, if it has one. Minutes before 0 are the alarm's past. */
-export type Series = (minute: number) => number | undefined;
+/** A metric's data point in each minute, if it has one. Minutes before 0 are the alarm's past. The alarm asks in minute `now`. */
+export type Series = (minute: number, now?: number) => number | undefined;
 /** By metric name. A metric of a function or a queue starts with its construct id, as in `Relay Errors`. */
 export type Data = Readonly<Record<string, Series>>;
+
+/** Lambda's metric of invocations that run for so many minutes. Each arrives at their end, stamped with their start. */
+export function reportedAfter(minutes: number, series: Series): Series {
+  return (minute, now = minute) => (now >= minute + minutes ? series(minute) : undefined);
+}
 
 /** CloudWatch looks further back than the alarm's periods. AWS names no figure, but its examples read five for three. */
 const EXTRA_PERIODS = 2;
@@ -31,7 +36,10 @@ export function isInAlarm(alarm: TemplateAlarm, data: Data, minute: number): boo
   const stats = statsOf(alarm);
   const length = (Object.values(stats)[0]?.Period ?? 60) / 60;
   const range = Array.from({ length: outOf + EXTRA_PERIODS }, (_, back) => minute - back * length);
-  const real = range.flatMap((last) => valueAt(alarm, stats, data, last) ?? []).slice(0, outOf);
+  const known: Data = Object.fromEntries(
+    Object.entries(data).map(([name, series]) => [name, (past: number) => series(past, minute)]),
+  );
+  const real = range.flatMap((last) => valueAt(alarm, stats, known, last) ?? []).slice(0, outOf);
   const bad = real.filter((value) => breaches(alarm, value)).length;
   // The setting for missing data decides only the periods that real data points cannot fill.
   return bad + (missingBreaches(alarm) ? outOf - real.length : 0) >= needed;
