@@ -5,7 +5,7 @@ import { defaults } from '../../shared/core/defaults.ts';
 import { HandlerMembers } from '../deprecated/members.ts';
 import { commonOf, type PartProps, sharedOn } from '../deprecated/part-props.ts';
 import { defaultTimeout } from './sleep.ts';
-import { Sweep } from './sweep.ts';
+import { Sweep, sweepSeconds } from './sweep.ts';
 import { type HandlerWakes, type WakeOptions, WakeQueue } from './wake-queue.ts';
 import { createFunction, type FunctionSize, type UserCode, worker } from './worker.ts';
 
@@ -69,7 +69,7 @@ export class Handler extends HandlerMembers {
       RELAYBOX_HANDLER_PARALLELISM: parallelism,
       RELAYBOX_MESSAGE_LEASE_SECONDS: timeout.toSeconds() + defaults.leaseMarginSeconds,
       // Lambda limits the size of a function's variables, so the usual interval is left out.
-      RELAYBOX_SWEEP_SECONDS: interval.toSeconds() > 60 ? interval.toSeconds() : undefined,
+      RELAYBOX_SWEEP_SECONDS: interval.toSeconds() > 60 ? sweepSeconds(interval) : undefined,
     });
     this.wakeQueue.wakes(this.function);
     // The next message of a key may belong to another handler.

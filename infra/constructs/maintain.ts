@@ -5,7 +5,7 @@ import { MaintainMembers } from '../deprecated/members.ts';
 import { commonOf, type PartProps } from '../deprecated/part-props.ts';
 import { bundle } from './bundles.ts';
 import { defaultTimeout } from './sleep.ts';
-import { Sweep } from './sweep.ts';
+import { Sweep, sweepSeconds } from './sweep.ts';
 import { createFunction, type FunctionSize, worker } from './worker.ts';
 
 /** Options for the maintain function. Retention periods are whole days. */
@@ -39,8 +39,6 @@ export interface MaintainOptions extends FunctionSize {
 }
 
 const DESCRIPTION = 'Relaybox: retention, metrics and operator commands';
-/** The function refuses a higher `RELAYBOX_SWEEP_SECONDS`, but a schedule may be slower. */
-const MAX_SWEEP_SECONDS = 365 * 86_400;
 
 /** Runs retention and reports metrics on a schedule. It also answers `relaybox … --function`. */
 export class Maintain extends MaintainMembers {
@@ -60,7 +58,7 @@ export class Maintain extends MaintainMembers {
       RELAYBOX_FAILED_RETENTION_DAYS: props.failedRetention?.toDays(),
       RELAYBOX_UNREADABLE_RETENTION_DAYS: props.unreadableRetention?.toDays(),
       RELAYBOX_READ_ONLY: props.readOnly,
-      RELAYBOX_SWEEP_SECONDS: Math.min(interval.toSeconds(), MAX_SWEEP_SECONDS),
+      RELAYBOX_SWEEP_SECONDS: sweepSeconds(interval),
     });
     this.sweep = new Sweep(this, 'Sweep', {
       function: this.function,

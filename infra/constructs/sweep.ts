@@ -16,6 +16,13 @@ export interface SweepProps {
   readonly watched?: boolean;
 }
 
+const MAX_SWEEP_SECONDS = 365 * 86_400;
+
+/** The value of `RELAYBOX_SWEEP_SECONDS`. A function refuses more than a year, but its schedule may be slower. */
+export function sweepSeconds(interval: Duration): number {
+  return Math.min(interval.toSeconds(), MAX_SWEEP_SECONDS);
+}
+
 /** A schedule that invokes a function. Late and failed sweeps are dropped, because the next one does their work. */
 export class Sweep extends Construct {
   readonly interval: Duration;

@@ -3,6 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { variablesOf } from '../../../infra/constructs/environment.ts';
 import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { part, relayboxIn } from '../../support/infra/checked-app.ts';
+import { inline as code } from '../../support/infra/inline.ts';
 import { alarmsOf, monitored, textOf } from '../../support/infra/monitoring-parts.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
@@ -37,9 +38,16 @@ describe('a hand-built Monitoring', () => {
   });
 });
 
-it('a maintain function that is scheduled less than once a year can read its settings', () => {
-  const { maintain } = relayboxIn(part(), { maintenance: { interval: Duration.days(3650) } });
-  const sweepSeconds = String(variablesOf(maintain.function)['RELAYBOX_SWEEP_SECONDS']);
-  const env = { RELAYBOX_DATABASE_URL: 'postgres://app@127.0.0.1/app', RELAYBOX_SWEEP_SECONDS: sweepSeconds };
-  expect(readSettings(env).relay.sweepSeconds).toBe(365 * 86_400);
+it('functions that are scheduled less than once a year can read their settings', () => {
+  const interval = Duration.days(3650);
+  const relaybox = relayboxIn(part(), { maintenance: { interval } });
+  const handler = relaybox.addHandler('Rare', { messageType: 'a', code, sweepInterval: interval });
+  for (const { function: fn } of [relaybox.maintain, handler]) {
+    const sweepSeconds = String(variablesOf(fn)['RELAYBOX_SWEEP_SECONDS']);
+    const env = {
+      RELAYBOX_DATABASE_URL: 'postgres://app@127.0.0.1/app',
+      RELAYBOX_SWEEP_SECONDS: sweepSeconds,
+    };
+    expect(readSettings(env).relay.sweepSeconds).toBe(365 * 86_400);
+  }
 });
