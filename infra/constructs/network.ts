@@ -5,7 +5,7 @@ import type { Construct } from 'constructs';
 import { NetworkMembers } from '../deprecated/members.ts';
 import { locationOf } from '../facts/location.ts';
 import { reachesDatabase } from '../facts/network.ts';
-import { letsOut } from '../facts/security-groups.ts';
+import { hasNarrowEgress, letsOut } from '../facts/security-groups.ts';
 import { anyOf, Templates } from '../facts/template.ts';
 import type { Database } from './database.ts';
 import { unqualified } from './producer.ts';
@@ -103,11 +103,28 @@ export class Network extends NetworkMembers {
         const second = place > 0 && Token.isUnresolved(port);
         group.addEgressRule(ec2.Peer.anyIpv4(), second ? named : ec2.Port.tcp(port), 'The database');
       }
+      this.#warnIfWidened(group);
     }
     Annotations.of(this).addInfoV2(
       'relaybox:database-admits',
       `Relaybox was given no security group for ${this.database.id}, so it opened only the functions' side. Check that the database admits the functions' security group, or their NAT gateway's address. If you pass the database's \`securityGroups\`, Relaybox adds both rules.`,
     );
+  }
+
+  /** Our rule stays beside a narrower one, because that one may be meant for another server. */
+  #warnIfWidened(group: ec2.ISecurityGroup): void {
+    group.node.addValidation({
+      validate: () => {
+        const defined = new Templates(group).of(group);
+        if (defined && this.#ports.some((port) => hasNarrowEgress(defined, port))) {
+          Annotations.of(group).addWarningV2(
+            'relaybox:wide-database-rule',
+            `${group.node.path} has an outbound rule of yours on the port of ${this.database.id}. Relaybox was given no security group for that database, so it also opens the port to 0.0.0.0/0. To remove that rule, pass the database's \`securityGroups\`, or give Relaybox \`securityGroups\` of your own.`,
+          );
+        }
+        return [];
+      },
+    });
   }
 
   /** Groups that the app passed may be closed on purpose, so they get a warning and no rule for every address. */

@@ -38,3 +38,9 @@ export function letsOut(
   // A group without any egress rule gets EC2's default, which allows everything.
   return rules.length === 0 || anyOf(rules.map((each) => covers(each, port) && reaches(each.rule)));
 }
+
+/** Whether a group has an outbound rule on a port for only some addresses. */
+export function hasNarrowEgress(group: Resource, port: number): boolean {
+  const isWide = ({ rule }: Rule) => at(rule, 'CidrIp') === '0.0.0.0/0' || at(rule, 'CidrIpv6') === '::/0';
+  return rulesOf(group, 'SecurityGroupEgress').some((each) => covers(each, port) && !isWide(each));
+}

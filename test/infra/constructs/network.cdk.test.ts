@@ -92,6 +92,18 @@ describe('a database whose security groups are not known', () => {
     const [group] = relayboxIn(parts).network.securityGroups;
     group?.addEgressRule(ec2.Peer.anyIpv4(), ec2.Port.POSTGRES, 'Ours');
     expect(openPorts(parts)).toEqual([443, 5432]);
+    expect(synthProblems(parts)).not.toContain('wide-database-rule');
+  });
+
+  test.each([
+    [5432, true],
+    [6379, false],
+  ])("the app's own narrow rule on port %i gets a warning that ours is wider: %s", (port, warns) => {
+    const parts = part();
+    const [group] = relayboxIn(parts).network.securityGroups;
+    group?.addEgressRule(ec2.Peer.ipv4('10.9.0.0/24'), ec2.Port.tcp(port));
+    expect(openPorts(parts)).toEqual([443, 5432]);
+    expect(/0\.0\.0\.0\/0.*`securityGroups`/.test(synthProblems(parts))).toBe(warns);
   });
 
   test.each([true, false])(
