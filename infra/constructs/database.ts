@@ -16,7 +16,7 @@ import {
 import { checkDatabaseOptions, withoutPrivateKey } from './database-options.ts';
 import { Engine } from './engine.ts';
 import { type Address, isPooler, RDS_PROXY, Route } from './hosted.ts';
-import { grantSecret, registerWithProxy } from './secrets.ts';
+import { grantSecret, registerWithProxy, warnOfAmbiguousArn } from './secrets.ts';
 import { PAUSING } from './sleep.ts';
 
 /** Options for every kind of database. */
@@ -209,6 +209,9 @@ export class Database extends DatabaseMembers {
     checkDatabaseOptions(source.construct, options);
     this.login = this.#loginOf(options);
     this.migrationLogin = options.migrationSecret ? { secret: options.migrationSecret } : this.login;
+    for (const login of new Set([this.login, this.migrationLogin])) {
+      if ('secret' in login) warnOfAmbiguousArn(login.secret);
+    }
   }
 
   /** The `parallelism` of handlers and consumers that do not set one. */

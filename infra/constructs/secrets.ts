@@ -1,4 +1,4 @@
-import { Stack } from 'aws-cdk-lib';
+import { Annotations, Stack } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import * as rds from 'aws-cdk-lib/aws-rds';
 import type * as secretsmanager from 'aws-cdk-lib/aws-secretsmanager';
@@ -16,6 +16,19 @@ export function grantSecret(grantee: iam.IGrantable, secret: secretsmanager.ISec
   const resourceArns = [secret.secretFullArn ?? `${secret.secretArn}-??????`];
   iam.Grant.addToPrincipal({ grantee, actions: ['secretsmanager:GetSecretValue'], resourceArns });
   grantKey(grantee, secret, 'kms:Decrypt');
+}
+
+/**
+ * Secrets Manager ends each ARN with a hyphen and six characters, and may take such an end of a name for that suffix.
+ * Giving the functions the name instead would break a secret of another account.
+ */
+export function warnOfAmbiguousArn(secret: secretsmanager.ISecret): void {
+  const name = /:secret:(.*-.{6})$/.exec(secret.secretArn)?.[1];
+  if (name === undefined || secret.secretFullArn !== undefined) return;
+  Annotations.of(secret).addWarningV2(
+    'relaybox:partial-secret-arn',
+    `${secret.node.path} is imported without its ARN's suffix, and its name, ${name}, ends in a hyphen and six characters. Secrets Manager may take that for the suffix, and the functions would then not find the secret. Import it with \`Secret.fromSecretCompleteArn\`.`,
+  );
 }
 
 /** Lets a function store a new value in a secret that this app defines. The CDK's `grantWrite` allows much more. */
