@@ -1,8 +1,8 @@
-import { PhysicalName, Stack, Validations } from 'aws-cdk-lib';
+import { PhysicalName } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as logs from 'aws-cdk-lib/aws-logs';
-import type { Construct, IConstruct } from 'constructs';
-import { flatten } from '../facts/template.ts';
+import type { Construct } from 'constructs';
+import { acknowledgeWildcard } from './acknowledge.ts';
 
 export interface ExecutionRoleProps {
   readonly logGroup: logs.ILogGroup;
@@ -43,13 +43,6 @@ export class ExecutionRole extends iam.Role {
       'Lambda requires this resource for its network interfaces, and xray:Put* supports no other';
     if (inVpc || tracing) acknowledgeWildcard(this.node.defaultChild, '*', reason);
   }
-}
-
-/** Tells cdk-nag that this one wildcard resource is intended. */
-export function acknowledgeWildcard(scope: IConstruct | undefined, resource: string, reason: string): void {
-  if (scope === undefined) return;
-  const id = `AwsSolutions-IAM5[Resource::${flatten(Stack.of(scope).resolve(resource))}]`;
-  Validations.of(scope).acknowledge({ id, reason });
 }
 
 /** The form that AWS documents. */

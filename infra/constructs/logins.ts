@@ -1,10 +1,11 @@
-import { Names, Stack, Validations } from 'aws-cdk-lib';
+import { Names, Stack } from 'aws-cdk-lib';
 import type * as kms from 'aws-cdk-lib/aws-kms';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import * as secretsmanager from 'aws-cdk-lib/aws-secretsmanager';
 import { Construct } from 'constructs';
 import { defined } from '../../shared/core/input.ts';
 import type { Role } from '../checks/facts.ts';
+import { acknowledge } from './acknowledge.ts';
 import { type Database, type Login, loginSettings } from './database.ts';
 import { configure, lazyJson } from './environment.ts';
 import { grantSecretUpdate } from './secrets.ts';
@@ -133,11 +134,11 @@ export class Logins extends Construct {
       },
       ...defined({ encryptionKey }),
     }) as secretsmanager.ISecret;
-    Validations.of(secret).acknowledge({
-      id: 'AwsSolutions-SMG4',
-      reason:
-        'To rotate the password, change the secret and run the migrate function. To avoid passwords altogether, use logins.iam',
-    });
+    acknowledge(
+      secret,
+      'AwsSolutions-SMG4',
+      'To rotate the password, change the secret and run the migrate function. To avoid passwords altogether, use logins.iam',
+    );
     if (this.#migrate) this.#database.grantConnect(this.#migrate, { secret });
     if (this.#migrate && this.#database.route?.learnsLoginSuffix) grantSecretUpdate(this.#migrate, secret);
     return { secret };

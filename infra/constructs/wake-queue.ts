@@ -1,4 +1,4 @@
-import { Duration, Names, Stack, Validations } from 'aws-cdk-lib';
+import { Duration, Names, Stack } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import { SqsEventSource } from 'aws-cdk-lib/aws-lambda-event-sources';
@@ -9,8 +9,8 @@ import { typeDigest } from '../../shared/lambda/runtime/wake.ts';
 import { laneLabel } from '../../shared/operations/format.ts';
 import { LATEST_SECONDS } from '../../shared/publish/waker.ts';
 import { VISIBILITY_FACTOR } from '../checks/queues.ts';
+import { acknowledge, acknowledgeWildcard } from './acknowledge.ts';
 import { configure, lazyJson } from './environment.ts';
-import { acknowledgeWildcard } from './execution-role.ts';
 
 /** How the relay or a handler is triggered. */
 export interface WakeOptions {
@@ -72,10 +72,11 @@ export class WakeQueue extends Construct {
       encryption: sqs.QueueEncryption.SQS_MANAGED,
       enforceSSL: true,
     });
-    Validations.of(queue).acknowledge({
-      id: 'AwsSolutions-SQS3',
-      reason: 'A wake carries no data. If a wake is lost, the next sweep picks up the work',
-    });
+    acknowledge(
+      queue,
+      'AwsSolutions-SQS3',
+      'A wake carries no data. If a wake is lost, the next sweep picks up the work',
+    );
     return queue;
   }
 }

@@ -1,7 +1,10 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { expect, inject, it } from 'vitest';
-import { outsideEnv, pinned, run } from './outside.ts';
+import { readApp } from '../../local/assembly/read-app.ts';
+import { readStacks } from '../../local/assembly/stacks.ts';
+import manifest from '../../package.json' with { type: 'json' };
+import { npmInstall, outsideEnv, pinned, run } from './outside.ts';
 
 const { folder, tarball, full } = inject('outside');
 const tools = join(full, 'node_modules/.bin');
@@ -57,6 +60,31 @@ it.concurrent('a project from `cdk init` synthesises, also under jest, with its 
   expectDeployable(project);
   const output = await run(project, ['npm', 'test', '--silent', '--', '--json']);
   expect(JSON.parse(output)).toMatchObject({ numPassedTests: 1 });
+});
+
+it.concurrent('the oldest CDK of the peer range synthesises the stack, and `relaybox local` reads it', async () => {
+  const project = join(folder, 'oldest-cdk');
+  copy(project, { 'app.ts': 'app.ts', 'stack.ts': 'stack.ts' });
+  writeFileSync(join(project, 'package.json'), JSON.stringify({ private: true, type: 'module' }));
+  const oldest = (['aws-cdk-lib', 'constructs'] as const).map(
+    (name) => `${name}@${manifest.peerDependencies[name].replace('^', '')}`,
+  );
+  await run(project, [
+    ...npmInstall,
+    '--save-exact',
+    tarball,
+    ...oldest,
+    ...pinned('@middy/core', 'esbuild'),
+  ]);
+  await run(project, [process.execPath, 'app.ts'], { CDK_OUTDIR: 'cdk.out' });
+  expectDeployable(project);
+
+  const site = { sqsUrl: 'http://127.0.0.1:1', shared: false };
+  const app = readApp(readStacks(join(project, 'cdk.out')), site, join(project, 'scratch'));
+  expect(app.functions).toHaveLength(6);
+  expect(app.pollers).toHaveLength(3);
+  expect(app.atDeploy).toHaveLength(1);
+  expect(app.skipped).toEqual([]);
 });
 
 /** The template has Relaybox's functions with their bundles, and the project's own handler with its code. */
