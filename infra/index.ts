@@ -1,4 +1,5 @@
 /** `relaybox/cdk`: the infrastructure as constructs. */
+import '../shared/core/old-node.ts';
 
 export type { TableNames } from '../shared/core/tables.ts';
 export type { AcceptedFinding, CheckName } from './checks/index.ts';

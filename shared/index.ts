@@ -1,4 +1,6 @@
 /** `relaybox`: message types, errors and defaults. Nothing here needs a database or an SDK. */
+import './core/old-node.ts';
+
 export { type Backoff, backoffSeconds, breakerBackoff, retryBackoff } from './core/backoff.ts';
 export { defaults } from './core/defaults.ts';
 export {

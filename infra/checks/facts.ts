@@ -66,6 +66,11 @@ export interface FunctionFacts {
   readonly environmentBytes: Readonly<Record<string, number>>;
   readonly asyncRetryAttempts: number | undefined;
   readonly asyncMaxEventAgeSeconds: number | undefined;
+  /** Such as `nodejs24.x`. A container image has none. */
+  readonly runtime?: string | undefined;
+  readonly memoryMb?: number | undefined;
+  /** Whether `NODE_OPTIONS` turns source maps on. */
+  readonly sourceMaps?: boolean;
   /** Lambda's `ApplicationLogLevel`, if the template sets one. */
   readonly logLevel?: string | undefined;
   /** Its aliases, and those of its versions that have provisioned concurrency. */

@@ -8,6 +8,7 @@ import * as network from './network.ts';
 import { checkAutoPause } from './pause.ts';
 import * as queues from './queues.ts';
 import * as routing from './routing.ts';
+import { checkMemory, checkRuntime } from './runtime.ts';
 import { checkSharedTables } from './shared-tables.ts';
 import * as timing from './timing.ts';
 
@@ -35,6 +36,8 @@ const CHECKS = {
   limits: capacity.checkLimits,
   'shared-tables': checkSharedTables,
   aliases: checkAliases,
+  runtime: checkRuntime,
+  memory: checkMemory,
 };
 
 /** The name of a check, as listed in docs/checks.md. */

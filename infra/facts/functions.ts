@@ -11,6 +11,7 @@ import type {
   ScheduleFacts,
 } from '../checks/facts.ts';
 import { DAY } from '../checks/finding.ts';
+import { unqualified } from '../constructs/producer.ts';
 import type { Sweep } from '../constructs/sweep.ts';
 import type { WakeQueue } from '../constructs/wake-queue.ts';
 import { type KnownQueueFacts, queueFacts } from './queues.ts';
@@ -61,8 +62,22 @@ function functionFacts(templates: Templates, member: Member): FunctionFacts {
     asyncMaxEventAgeSeconds: defined && literal(async?.read('MaximumEventAgeInSeconds'), 6 * 3600),
     lease: leaseOf(templates, member),
     environmentBytes: environmentBytes(defined?.read('Environment', 'Variables')),
+    ...runtimeFacts(templates, unqualified(fn) ?? fn),
     logLevel: typeof logLevel === 'string' ? logLevel : undefined,
     qualifiers: [...qualifiersOf(templates, fn, 'alias'), ...qualifiersOf(templates, fn, 'version')],
+  };
+}
+
+function runtimeFacts(
+  templates: Templates,
+  fn: lambda.IFunction,
+): Pick<FunctionFacts, 'runtime' | 'memoryMb' | 'sourceMaps'> {
+  const defined = templates.of(fn);
+  const runtime = defined?.read('Runtime');
+  return {
+    runtime: typeof runtime === 'string' ? runtime : undefined,
+    memoryMb: defined && literal(defined.read('MemorySize'), 128),
+    sourceMaps: flatten(variable(templates, fn, 'NODE_OPTIONS')).includes('--enable-source-maps'),
   };
 }
 

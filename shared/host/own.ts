@@ -1,4 +1,5 @@
 /** `relaybox/host`: Relaybox in a container or on a VM, on your own stores. It imports no database driver. */
+import '../core/old-node.ts';
 import {
   onInboxStore,
   onOutboxStore,

@@ -1,5 +1,5 @@
 /** `relaybox/postgres/host`: Relaybox in a container or on a VM, on PostgreSQL. */
-
+import '../core/old-node.ts';
 import { postgresAdmin } from '../engines/postgres/admin.ts';
 import { postgres } from '../lambda/postgres/engine.ts';
 import type { Host } from './host.ts';

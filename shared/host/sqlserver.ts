@@ -1,5 +1,5 @@
 /** `relaybox/sqlserver/host`: Relaybox in a container or on a VM, on SQL Server. */
-
+import '../core/old-node.ts';
 import { sqlServerAdmin } from '../engines/sqlserver/admin.ts';
 import { sqlServer } from '../lambda/sqlserver/engine.ts';
 import type { Host } from './host.ts';

@@ -1,4 +1,5 @@
 /** The contract suite that every store passes, and an in-memory store to try the suite on. It works with any test runner. */
+import '../core/old-node.ts';
 
 export { type InboxFault, memoryInbox, memoryOutbox, type OutboxFault } from '../deprecated/memory.ts';
 export type { OutboxStore } from '../deprecated/outbox-store.ts';

@@ -1,4 +1,6 @@
 /** `relaybox/testing`: test your own functions, with or without a database, in any test runner. */
+import '../core/old-node.ts';
+
 export * from '../deprecated/testing.ts';
 export {
   type DeliverOptions,

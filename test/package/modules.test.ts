@@ -22,6 +22,12 @@ it('a CommonJS bundle runs the main job, and holds one build only', async () => 
   await expectMainJob(bare, 'bundle/job.cjs', 'job.cjs');
 });
 
+it('a bundle keeps the warning for too old a Node', async () => {
+  writeFileSync(join(bare, 'small.mjs'), "export { messageId } from 'relaybox';");
+  const bundle = await run(bare, [bin('esbuild'), 'small.mjs', '--bundle', '--platform=node']);
+  expect(bundle).toContain('Relaybox needs Node.js');
+});
+
 it('import and require give the same classes and functions, for every entry point', async () => {
   const entries = Object.keys(manifest.exports)
     .filter((path) => !path.endsWith('.json'))

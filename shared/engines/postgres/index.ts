@@ -1,4 +1,5 @@
 /** `relaybox/postgres`: the outbox on PostgreSQL, for any transaction, and what keeps its tables up to date. */
+import '../../core/old-node.ts';
 
 export type { SqlExecutor } from '../../core/executor.ts';
 export type { MigrateOptions, MigrationReport, SchemaReport } from '../../deprecated/migration.ts';

@@ -1,4 +1,5 @@
 /** `relaybox/sqlserver`: the outbox, the stores and the migrations for SQL Server. */
+import '../../core/old-node.ts';
 
 export type { SqlExecutor } from '../../core/executor.ts';
 export type { MigrateOptions, MigrationReport, SchemaReport } from '../../deprecated/migration.ts';

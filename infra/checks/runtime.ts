@@ -1,0 +1,33 @@
+import { OLDEST_NODE } from '../../shared/core/old-node.ts';
+import type { DeploymentFacts } from './facts.ts';
+import { pass, type Result, warning } from './finding.ts';
+
+const SMALLEST_MEMORY_MB = 128;
+
+/** Only a warning, because the function may have polyfills, or may add its messages in SQL. */
+export function checkRuntime({ functions, owner }: DeploymentFacts): Result[] {
+  const found = functions
+    .filter(({ runtime = '' }) => Number(/^nodejs(\d+)/.exec(runtime)?.[1]) < OLDEST_NODE)
+    .map(({ id, runtime }) =>
+      warning(
+        id,
+        `The function runs on ${runtime}, but Relaybox needs Node.js ${OLDEST_NODE} or later. Its calls to Relaybox will fail with errors such as "Map.groupBy is not a function"`,
+        'set runtime: Runtime.NODEJS_24_X. If the function has polyfills, or only calls relaybox_add in SQL, accept this finding instead',
+      ),
+    );
+  return found.length > 0 ? found : [pass(owner.id, 'No function runs on too old a Node.js')];
+}
+
+/** Node reads a source map at the first error, so a function can pass every test and then run out of memory. */
+export function checkMemory({ functions, owner }: DeploymentFacts): Result[] {
+  const found = functions
+    .filter(({ sourceMaps, memoryMb }) => sourceMaps && memoryMb === SMALLEST_MEMORY_MB)
+    .map(({ id }) =>
+      warning(
+        id,
+        `The function has source maps and only ${SMALLEST_MEMORY_MB} MB of memory. Node.js loads the source map when the first error is thrown, and the function may then run out of memory`,
+        'set memorySize to 256 or more, or turn source maps off with bundling: { sourceMap: false }',
+      ),
+    );
+  return found.length > 0 ? found : [pass(owner.id, 'No function has too little memory for its source map')];
+}
