@@ -8,7 +8,7 @@ const ACCOUNT_CONCURRENCY = 1_000;
 export const USABLE_CONNECTIONS = 0.8;
 
 const MAX_ENVIRONMENT_BYTES = 4_096;
-const MAX_RESOURCES = 500;
+export const MAX_RESOURCES = 500;
 
 interface Usage {
   readonly fn: FunctionFacts;

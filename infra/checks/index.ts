@@ -38,6 +38,7 @@ const CHECKS = {
   aliases: checkAliases,
   runtime: checkRuntime,
   memory: checkMemory,
+  filters: routing.checkFilters,
 };
 
 /** The name of a check, as listed in docs/checks.md. */

@@ -139,6 +139,20 @@ export function checkDestinations({ destinations }: DeploymentFacts): Result[] {
   });
 }
 
+/** The default format sends headers as JSON in one attribute. SNS's filters drop a message with a quote in any attribute. */
+export function checkFilters({ destinations }: DeploymentFacts): Result[] {
+  return destinations.map(({ name, plain, attributeFilters = [] }) => {
+    const subject = `destination ${name}`;
+    if (plain || attributeFilters.length === 0)
+      return pass(subject, 'Found no subscription that would lose messages');
+    return warning(
+      subject,
+      `Found a filter on attributes in ${attributeFilters.join(', ')}. In the default format, SNS cannot apply such a filter to a message that has a header, even an inherited one such as baggage. It drops the message, which still counts as published`,
+      "call Destination.topic(topic, { format: 'plain' }). First upgrade the receivers that run a Relaybox older than 0.6.0",
+    );
+  });
+}
+
 /** Without a fixed source, the sender chooses part of a message's identity. */
 export function checkSource({ consumers }: DeploymentFacts): Result[] {
   return consumers.map(({ function: fn, hasSource }) =>

@@ -1,5 +1,5 @@
 /** Reads a Relaybox and its app into the plain values that `../checks` works on. */
-import { CfnResource, Stack } from 'aws-cdk-lib';
+import { Stack } from 'aws-cdk-lib';
 import { defaults } from '../../shared/core/defaults.ts';
 import type { DeliveryFacts, DeploymentFacts, NetworkFacts } from '../checks/facts.ts';
 import { PAUSES_AFTER_SECONDS } from '../constructs/database-limits.ts';
@@ -26,7 +26,7 @@ import { membersOf, type Parts } from './parts.ts';
 import { pauseObstacles } from './pause.ts';
 import { allowsEvents, keyOf } from './policies.ts';
 import { isFifo, queueFacts } from './queues.ts';
-import { definitionOf, differs, flatten, Templates } from './template.ts';
+import { definitionOf, differs, flatten, type Resource, resourceCount, Templates } from './template.ts';
 
 export function deploymentFacts(relaybox: Parts, props: RelayboxProps): DeploymentFacts {
   const templates = new Templates(relaybox);
@@ -34,11 +34,8 @@ export function deploymentFacts(relaybox: Parts, props: RelayboxProps): Deployme
   const stack = Stack.of(relaybox);
   const { inboxRetention, receiptRetention } = props.maintenance ?? {};
   const usesSecret = members.some(({ role }) => 'secret' in relaybox.logins.of(role));
-  const resources = stack.node
-    .findAll()
-    .filter((each) => CfnResource.isCfnResource(each) && each.stack === stack);
   return {
-    stack: { id: stack.node.path, resources: resources.length },
+    stack: { id: stack.node.path, resources: resourceCount(stack) },
     ...loadFacts(templates, members),
     inboxes: relaybox.ingests.map((ingest) => ({
       source: flatten(stack.resolve(ingest.source)),
@@ -128,10 +125,22 @@ function transportFacts(templates: Templates, to: Destination) {
   if (to instanceof TopicDestination) {
     const queues = subscribers.flatMap((each) => each.find('SQS::Queue', each.read('Endpoint')) ?? []);
     const standardSubscribers = queues.filter((queue) => !queue.read('FifoQueue')).map(({ path }) => path);
-    return { fifo: to.settings().fifo, fifoByName: isFifo(to.resource), noSubscribers, standardSubscribers };
+    return {
+      fifo: to.settings().fifo,
+      fifoByName: isFifo(to.resource),
+      noSubscribers,
+      standardSubscribers,
+      plain: to.options.format === 'plain',
+      attributeFilters: subscribers.filter(filtersOnAttributes).map(({ path }) => path),
+    };
   }
   const { kind, key } = keyOf(templates.of(to.resource));
   const { keyAllowsEvents = allowsEvents(key) } = (to as EventBusDestination).options;
   const ownKey = { keyId: key?.path ?? 'a KMS key', allowsEvents: keyAllowsEvents };
   return { fifo: false, noSubscribers, busEncryption: kind === 'none' ? ('aws' as const) : ownKey };
+}
+
+function filtersOnAttributes(subscription: Resource): boolean {
+  const hasPolicy = Object.keys(subscription.read('FilterPolicy') ?? {}).length > 0;
+  return hasPolicy && subscription.read('FilterPolicyScope') !== 'MessageBody';
 }

@@ -109,6 +109,12 @@ export function definitionOf(construct: IConstruct): CfnResource | undefined {
   return [construct, construct.node.defaultChild].find(CfnResource.isCfnResource);
 }
 
+/** The resources in a stack's own template so far. */
+export function resourceCount(stack: Stack): number {
+  return stack.node.findAll().filter((each) => CfnResource.isCfnResource(each) && each.stack === stack)
+    .length;
+}
+
 /** A construct's path as a finding prints it. */
 export function pathOf({ node }: IConstruct): string {
   return node.path.replace(/\/Resource$/, '');

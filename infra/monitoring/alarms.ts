@@ -31,7 +31,7 @@ interface AlarmOptions extends Pick<AlarmRule, 'when'> {
   readonly members?: readonly Member[];
 }
 
-/** One function's or queue's metric. */
+/** One function's, queue's or topic's metric. */
 interface Member {
   readonly name: string;
   readonly metric: Metric;
@@ -74,7 +74,13 @@ export class Alarms {
     this.#create(scope, id, name, metric, { ...options, members });
   }
 
-  #create(scope: Construct, id: string, name: AlarmName, metric: IMetric, options: AlarmOptions): void {
+  /** Gives a member of our own stack an alarm to itself, at every level. */
+  addAlone(name: AlarmName, member: Omit<Member, 'beside'>): Alarm {
+    const members = [{ ...member, beside: this.#scope }];
+    return this.#create(this.#scope, `${name} ${member.name}`, name, member.metric, { members });
+  }
+
+  #create(scope: Construct, id: string, name: AlarmName, metric: IMetric, options: AlarmOptions): Alarm {
     const { threshold = 1, heartbeat, members = [] } = options;
     const rule: AlarmRule = catalog[name];
     const [bad, outOf] = options.when ?? longestWindow(members) ?? rule.when ?? [1, 1];
@@ -92,9 +98,10 @@ export class Alarms {
       alarmDescription: this.#describe(name, members),
     });
     const { alarmTopic } = this.#props;
-    if (alarmTopic === undefined) return;
+    if (alarmTopic === undefined) return alarm;
     alarm.addAlarmAction(new SnsAction(alarmTopic));
     alarm.addOkAction(new SnsAction(alarmTopic));
+    return alarm;
   }
 
   #describe(name: AlarmName, members: readonly Member[]): string {
@@ -106,12 +113,13 @@ export class Alarms {
   #text(name: AlarmName, watched: string): string {
     const { maintain, runbookUrl = 'relaybox/docs/metrics.md' } = this.#props;
     const doctor = `relaybox doctor --function ${maintain.function.functionName}`;
+    const { what, todo, start = "the function's logs" }: AlarmRule = catalog[name];
     return [
-      `${catalog[name].what} ${catalog[name].todo}`,
+      `${what} ${todo}`,
       ...(watched
         ? [
             `Watches: ${watched}.`,
-            "Start with: the function's logs.",
+            `Start with: ${start}.`,
             `To check the database, but no queue or sqsConsumer: ${doctor}`,
           ]
         : [`Start with: ${doctor}`]),

@@ -5,6 +5,8 @@ export type BadPeriods = readonly [bad: number, outOf: number];
 export interface AlarmRule {
   readonly what: string;
   readonly todo: string;
+  /** Where to look first, for an alarm that names what it watches. @default - the function's logs */
+  readonly start?: string;
   /** Set here unless it depends on a schedule. @default [1, 1] */
   readonly when?: BadPeriods;
 }
@@ -63,6 +65,11 @@ export const catalog = {
   SharedTables: {
     what: "Two deployments have served the same destination or message type in the same tables for 15 minutes. Each takes the other's messages.",
     todo: 'Run "relaybox doctor" to see their names. Give each service and stage a schema or a database of its own.',
+  },
+  DroppedByFilter: {
+    what: 'A subscription has lost messages, because its filter could not read their attributes. They count as published.',
+    todo: 'Give the destination format: \'plain\'. Then send the messages again with "relaybox replay". A replay also reaches the subscribers that did get them.',
+    start: "the filter policies of the topic's subscriptions",
   },
 
   BlockedKeys: {

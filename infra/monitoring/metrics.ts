@@ -66,6 +66,9 @@ export const queueAge = ({ queue }: DeadLetterQueuePart) =>
 export const queueLength = ({ queue }: DeadLetterQueuePart) =>
   metric('AWS/SQS', 'ApproximateNumberOfMessagesVisible', { QueueName: queue.queueName });
 
+export const droppedByFilter = (topicName: string) =>
+  metric('AWS/SNS', 'NumberOfNotificationsFilteredOut-InvalidAttributes', { TopicName: topicName }, 'Sum');
+
 export const databaseConnections = (dimensions: DimensionsMap) =>
   metric('AWS/RDS', 'DatabaseConnections', dimensions).with({ period: Duration.minutes(1) });
 

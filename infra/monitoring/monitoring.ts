@@ -2,6 +2,7 @@ import { Annotations, Duration, Stack } from 'aws-cdk-lib';
 import { Dashboard, MathExpression } from 'aws-cdk-lib/aws-cloudwatch';
 import type { Construct, IConstruct } from 'constructs';
 import { USABLE_CONNECTIONS } from '../checks/capacity.ts';
+import type { Destinations } from '../constructs/destination.ts';
 import { type FormerMonitoringProps, MonitoringMembers, monitoringProps } from '../deprecated/monitoring.ts';
 import { differs } from '../facts/template.ts';
 import { Alarms, QUERY_WINDOW_SECONDS } from './alarms.ts';
@@ -22,6 +23,7 @@ import {
   type MonitoringProps,
   timeoutOf,
 } from './parts.ts';
+import { addTopicAlarms } from './topics.ts';
 import { failuresWindow, lastingWindow, seeingTimeouts } from './windows.ts';
 
 const OLD_TRANSACTION_SECONDS = 900;
@@ -102,6 +104,11 @@ export class Monitoring extends MonitoringMembers {
   addDeadLetterQueue(part: DeadLetterQueuePart, beside: IConstruct = this): void {
     if (this.#isInOurStack(beside)) this.#graphed.deadLetterQueues.push(part);
     this.#alarms.addMember('DeadLetters', { name: part.name, beside, metric: queueLength(part) });
+  }
+
+  /** @internal */
+  addTopicsAmong(destinations: Destinations): void {
+    addTopicAlarms(this, this.#alarms, destinations);
   }
 
   protected createDashboard(): Dashboard {

@@ -24,7 +24,7 @@ describe('the report', () => {
 
   test('lists failures first, with values and fixes, and only counts passes', () => {
     expect(report(checkDeployment(troubled))).toMatchInlineSnapshot(`
-      "Relaybox checked this deployment: 1 fail, 1 unknown, 1 warning, 28 pass
+      "Relaybox checked this deployment: 1 fail, 1 unknown, 1 warning, 29 pass
         FAIL visibility · App/Incoming
           The visibility timeout is 60 s, shorter than 6 × the timeout of App/Relaybox/Ingest (60 s) = 360 s. SQS may redeliver a batch that is still being processed.
           Fix: set visibilityTimeout: Duration.seconds(360) on the queue, or lower the function's timeout to Duration.seconds(10).
