@@ -23,8 +23,11 @@ export function maintainRow(sweepSeconds: number | undefined): string {
   return sweepSeconds === undefined ? MAINTAIN_ROW : `${MAINTAIN_ROW} ${Math.ceil(sweepSeconds)}`;
 }
 
-function maintainInterval(row: Row | undefined): number | undefined {
-  return Number(row?.textOrNull('maintain')?.slice(MAINTAIN_ROW.length)) || undefined;
+/** Reads back the seconds that `maintainRow` put into the name, as in `(maintain) 60`. */
+function maintainInterval(schedules: Row | undefined): number | undefined {
+  const name = schedules?.textOrNull('maintain') ?? MAINTAIN_ROW;
+  const seconds = Number(name.slice(MAINTAIN_ROW.length));
+  return seconds || undefined;
 }
 
 export interface Relays {
@@ -39,13 +42,31 @@ export async function relaysOf(store: Operations): Promise<Relays> {
   const cycles = await store.workerAges('outbox-relay');
   const age = cycles[0]?.number('age');
   if (age === undefined) return { cycles, staleSeconds: defaults.healthStaleSeconds, running: false };
-  const [row] = await store.schedules();
-  // Each cycle marks the relay's destinations as served for two sweeps, give or take some seconds.
-  const served = 60 * Math.round(((row?.numberOrNull('served_seconds') ?? -age) + age) / 60);
-  // A relay without destinations marks none. Under `sleep`, it has the same schedule as maintain.
-  const twoSweeps = served > 0 ? served : 2 * (maintainInterval(row) ?? 0);
-  const staleSeconds = Math.max(defaults.healthStaleSeconds, twoSweeps);
+  const [schedules] = await store.schedules();
+  const staleSeconds = Math.max(defaults.healthStaleSeconds, twoRelaySweeps(schedules, age));
   return { cycles, staleSeconds, running: age <= staleSeconds };
+}
+
+/** The seconds that two of the relay's sweeps take, or 0 if that is unknown. No row stores the relay's interval itself. */
+function twoRelaySweeps(schedules: Row | undefined, secondsSinceCycle: number): number {
+  const served = servedPeriod(schedules, secondsSinceCycle);
+  if (served > 0) return served;
+  // A relay without destinations marks none as served. Under `sleep`, it has the same schedule as maintain.
+  return 2 * (maintainInterval(schedules) ?? 0);
+}
+
+/**
+ * The seconds for which the relay's last cycle marked its destinations as served, which is two sweeps. 0 if it marked none.
+ *
+ *     last cycle                  now                   the mark expires
+ *         |── secondsSinceCycle ──|──── secondsLeft ────|
+ */
+function servedPeriod(schedules: Row | undefined, secondsSinceCycle: number): number {
+  const secondsLeft = schedules?.numberOrNull('served_seconds') ?? null;
+  if (secondsLeft === null) return 0;
+  // The cycle and the mark are not rewritten every time, so the sum is some seconds off.
+  const minutes = Math.round((secondsSinceCycle + secondsLeft) / 60);
+  return minutes * 60;
 }
 
 const WHY_STOPPED =
