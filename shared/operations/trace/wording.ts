@@ -76,6 +76,7 @@ export function notes({ messages, more, archive, sharedLanes = [] }: TraceRespon
   const own = messages.filter(({ match }) => match === 'id');
   const unreceived =
     own.length > 0 && own.every(({ lane, place }) => lane.box === 'outbox' && place === 'processed');
+  const uncorrelated = own.length > 0 && own.every(({ correlationId }) => !correlationId);
   return [
     ...sharingNotes(sharedLanes).map(({ what, todo }) => `${what} ${todo}`),
     more && 'More messages match than are shown. Failed and pending ones were taken first.',
@@ -83,6 +84,8 @@ export function notes({ messages, more, archive, sharedLanes = [] }: TraceRespon
       'No worker has taken a due message yet. If that lasts for a minute, trace it again: its worker may be missing.',
     unreceived &&
       'It was published, but no inbox row was found in this schema. It may still be in a queue, or its receiver is an sqsConsumer or has another schema or database.',
+    uncorrelated &&
+      'It has no correlation id, so the trace cannot show the messages that led to it or that its handlers add. Set correlationId where you add the first message, and the later ones inherit it.',
     archive === 'searched' && 'The archive was searched by full message id only.',
     archive === 'denied' &&
       "The outbox's archive table was not searched. To include it, grant this login SELECT on that table.",

@@ -67,6 +67,13 @@ describe('a trace', () => {
     for (const id of ['order-1', answer]) expect(await ids(id)).toEqual([sent, handled, failed, answer]);
   });
 
+  it('says that it cannot follow a message without a correlation id', async () => {
+    const { sent } = await order();
+    const alone = await received('alone', done(1));
+    expect((await run(alone)).stdout).toContain('It has no correlation id');
+    expect((await run(sent)).stdout).not.toContain('no correlation id');
+  });
+
   it("takes a sender's id, and does not mistake another source's equal id for a copy", async () => {
     const shop = await received('4711', done(2));
     const bank = await received('4711', done(1), { source: 'bank' });
