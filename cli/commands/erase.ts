@@ -1,7 +1,7 @@
 import { UsageError } from '../../shared/core/errors.ts';
 import { defined } from '../../shared/core/input.ts';
 import { isUuid } from '../../shared/message/id.ts';
-import { amount, plural } from '../../shared/operations/format.ts';
+import { amount, oneLine, plural } from '../../shared/operations/format.ts';
 import type { Warned } from '../../shared/operations/request-warnings.ts';
 import type { EraseResponse } from '../../shared/operations/responses.ts';
 import { isScoped } from '../../shared/operations/selection/scope.ts';
@@ -126,7 +126,7 @@ function reportOf(answer: EraseResponse): Report {
     nothing &&
       'Nothing matches. Unless you have erased it already, check the spelling, the filters and the schema.',
     erasedLanes.length > 0 &&
-      `Error texts of lanes ${dryRun ? 'that ' : ''}${erased}: ${erasedLanes.join(', ')}`,
+      `Error texts of lanes ${dryRun ? 'that ' : ''}${erased}: ${erasedLanes.map((lane) => oneLine(lane)).join(', ')}`,
     ...listing(refused),
     remaining.length > 0 && `The text stays in ${plural(remaining.length, 'place')}:`,
     ...listing(remaining),

@@ -58,7 +58,7 @@ async function pause(target: Target, options: Options & { reason: string; for?: 
   const answer = await target.ask({ command: 'pause', ...laneFields(options), reason, seconds, force });
   const { empty, hint } = await emptiness(target, options);
   const until = answer.pause?.until ?? 'you resume it';
-  const text = `${laneText(answer.lane)} is paused until ${until}`;
+  const text = `${oneLine(laneText(answer.lane))} is paused until ${until}`;
   const undo = `To undo this pause, run: relaybox resume ${laneFlags(answer.lane)}`;
   // Only a warning: a script may pause orders2 before its first message, while orders is in use.
   const warning = answer.similar ? `\n${similarNote(answer)}\n${undo}` : hint;
@@ -69,7 +69,7 @@ async function resume(target: Target, options: Options) {
   const answer = await target.ask({ command: 'resume', ...laneFields(options) });
   const { empty, hint } = answer.changed ? NOT_EMPTY : await emptiness(target, options);
   const outcome = answer.changed ? 'was resumed' : 'was not paused';
-  const text = `${laneText(answer.lane)} ${outcome}`;
+  const text = `${oneLine(laneText(answer.lane))} ${outcome}`;
   const warning = answer.similar ? `\n${similarNote(answer)}` : hint;
   return { answer: { ...answer, empty }, text: text + warning };
 }

@@ -61,6 +61,12 @@ describe('inspecting messages', () => {
     expect((next.json() as { outbox: { messages: unknown[] } }).outbox.messages).toHaveLength(1);
   });
 
+  it("keeps a type's name on one line when it pauses or resumes the type", async () => {
+    const type = ['--type', 'a\nOK'];
+    expect((await run('pause', ...type, '--reason', 'x')).stdout).toMatch(/^inbox a OK is paused/);
+    expect((await run('resume', ...type)).stdout).toMatch(/^inbox a OK was resumed/);
+  });
+
   it('does not count the first attempt as a retry', async () => {
     const once = await row(failedColumns({ retry_count: 1, max_retries: 5 }));
     const usedUp = await row(failedColumns({ retry_count: 3, max_retries: 2 }));
