@@ -1,6 +1,7 @@
 import { SchemaError } from '../../shared/core/errors.ts';
-import { withoutSecrets } from '../../shared/core/secrets.ts';
+import type { LaneStatus } from '../../shared/operations/responses.ts';
 import type { Cli } from '../command.ts';
+import { placeOf, serviceOf } from '../console/about.ts';
 import { openBrowser } from '../console/browser.ts';
 import { type About, startConsole } from '../console/server.ts';
 import { withCode } from '../errors.ts';
@@ -37,12 +38,13 @@ export function addConsole(program: Cli): void {
 async function run(target: Target, options: ConsoleOptions): Promise<undefined> {
   const { json, port = 0, idle: idleSeconds = IDLE_SECONDS } = options;
   // Fail now if the database is unreachable. If only tables or grants are missing, the page says which.
-  await target.ask({ command: 'status' }).catch((error) => {
+  const status = await target.ask({ command: 'status' }).catch((error) => {
     if (!(withCode(error) instanceof SchemaError)) throw error;
   });
   // The first Ctrl-C waits for requests in progress. A second one ends the process at once.
   const stopped = new Promise((resolve) => process.once('SIGINT', resolve).once('SIGTERM', resolve));
-  const { url, idle, end } = await startConsole(target, aboutOf(options, target), { port, idleSeconds });
+  const about = aboutOf(options, target, status?.lanes ?? []);
+  const { url, idle, end } = await startConsole(target, about, { port, idleSeconds });
   print({ answer: { url }, text: url }, options);
   if (!json) remark('The link works only once. Press Ctrl-C to stop the console.');
   if (options.open && !json && process.stdout.isTTY) openBrowser(url);
@@ -50,14 +52,10 @@ async function run(target: Target, options: ConsoleOptions): Promise<undefined> 
   await end();
 }
 
-function aboutOf(options: ConsoleOptions, { schema }: Target): About {
+function aboutOf(options: ConsoleOptions, { schema }: Target, lanes: readonly LaneStatus[]): About {
   const { by = whoAmI(), traceUrl = X_RAY, url = '' } = options;
-  const common = { by, traceUrl, readOnly: isReadOnly(options) };
-  if (useFunction(options)) return { ...common, where: `function ${options.function}`, kind: 'function' };
-  const parsed = URL.parse(url);
-  const database = parsed ? `${parsed.protocol}//${parsed.host}${parsed.pathname}` : withoutSecrets(url);
-  const name = parsed?.pathname.slice(1);
-  // These tell one service from another, and a narrow header cuts off the end.
-  const where = schema === undefined ? database : `${name ? `${name}, ` : ''}schema ${schema} · ${database}`;
-  return { ...common, where, kind: 'database' };
+  const common = { by, traceUrl, readOnly: isReadOnly(options), service: serviceOf(lanes) };
+  if (!useFunction(options)) return { ...common, ...placeOf(url, schema), kind: 'database' };
+  const where = `function ${options.function}`;
+  return { ...common, where, place: where, kind: 'function' };
 }

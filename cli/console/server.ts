@@ -13,6 +13,10 @@ import { answerRequest } from './requests.ts';
 export interface About {
   /** The database and its schema, or the function. It has no credentials. */
   readonly where: string;
+  /** The same, short enough for the header. */
+  readonly place: string;
+  /** The services whose workers have served the lanes. Null until one has. */
+  readonly service: string | null;
   /** A function wakes the relay and the handlers after a change. With a database, they wait for their sweep. */
   readonly kind: 'database' | 'function';
   /** The operator's name. */

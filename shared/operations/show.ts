@@ -8,14 +8,12 @@ import { nesting } from '../message/serialise.ts';
 import { listed } from './list.ts';
 import { type Operations, originalHeader } from './port.ts';
 import { demand, type RequestOf } from './requests.ts';
-import type { Box, ShownMessage, ShowResponse } from './responses.ts';
+import { type Box, keyNeighbours, type ShownMessage, type ShowResponse } from './responses.ts';
 import type { Row } from './rows.ts';
 
 const stateNames = ['Pending', 'Processing', 'Processed', 'Failed', 'Discarded'] as const;
 /** Another program's headers may be nested deeply enough to overflow `JSON.stringify`. */
 const MAX_NESTING = 100;
-/** Messages of the same key to show on each side. */
-const NEIGHBOURS = 5;
 /** The bounds of a search by short id. Only ids that a program numbered itself share their endings. */
 const SEARCH = { rows: 200_000, most: 10 };
 
@@ -102,11 +100,21 @@ async function keyQueue(store: Operations, box: Box, row: Row): Promise<ShownMes
       sort: ['sequence', 'id'],
       after: [sequence, id],
       descending,
-      limit: NEIGHBOURS,
+      limit: keyNeighbours,
     });
     return rows.map((other) => listed(box, other));
   };
-  return { before: (await side(true)).reverse(), behind: await side(false) };
+  const before = (await side(true)).reverse();
+  const behind = await side(false);
+  const showsBlocker = [place, ...before.map((other) => other.place)].includes('failed');
+  // Only the inbox records on the key that it is blocked.
+  const mayBeBlocked = box === 'outbox' || row.flag('blocked');
+  if (before.length === keyNeighbours && !showsBlocker && mayBeBlocked) {
+    const [blocker] = await store.list({ ...key, state: 'failed', blocking: true, sort: [], limit: 1 });
+    const isAhead = blocker && !behind.some((other) => other.id === blocker.text('id'));
+    if (isAhead) before.unshift(listed(box, blocker));
+  }
+  return { before, behind };
 }
 
 async function original(store: Operations, box: Box, row: Row, id: string) {

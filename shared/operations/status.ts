@@ -14,7 +14,7 @@ import {
   type StatusResponse,
 } from './responses.ts';
 import type { Row } from './rows.ts';
-import { sharingOf } from './sharing/sharing.ts';
+import { lastOwnerOf, sharingOf } from './sharing/sharing.ts';
 
 /** Lanes of one box that get figures. */
 const MAX_LANES = 500;
@@ -95,6 +95,7 @@ export function laneStatus(box: Box, row: Row, isConfigured?: Deployment['isConf
   const [lane, pause, breaker] = [laneOf(box, row), pauseOf(row), breakerOf(row)];
   const limits = limitsOf(row);
   const sharing = sharingOf(row);
+  const servedBy = lastOwnerOf(row);
   const deployed = box === 'inbox' && !isUnreadable(lane) ? isConfigured?.(lane) : undefined;
   const lastClaimSeconds = row.numberOrNull('last_claim_seconds');
   const sum = (columns: readonly string[]) =>
@@ -131,6 +132,7 @@ export function laneStatus(box: Box, row: Row, isConfigured?: Deployment['isConf
     lastClaimSeconds,
     ...(deployed !== undefined && { deployed }),
     ...(box === 'outbox' && { served: row.flag('served') }),
+    ...(servedBy !== undefined && { servedBy }),
     ...(sharing && { sharing }),
   };
 }

@@ -58,7 +58,8 @@ function Console({ about }: { about: About }) {
           ))}
         </nav>
         <span class="where muted" title={about.where}>
-          {about.where}
+          {about.service && <span class="strong">{about.service}</span>}
+          <span>{about.place}</span>
         </span>
         {about.readOnly && <Badge of="paused">Read-only</Badge>}
         <form onSubmit={(event) => location.assign(href('trace', { id: submitted(event)['id']?.trim() }))}>

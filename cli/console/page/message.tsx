@@ -7,7 +7,11 @@ import {
   plural,
   STOPPED_EARLY,
 } from '../../../shared/operations/format.ts';
-import type { ShownMessage } from '../../../shared/operations/responses.ts';
+import {
+  keyNeighbours,
+  type ListedMessage,
+  type ShownMessage,
+} from '../../../shared/operations/responses.ts';
 import { briefStacks } from '../../../shared/operations/stacks.ts';
 import { EraseDialog, ReplayDialog, RetryNowDialog } from './actions.tsx';
 import { useApp, useAsk } from './api.ts';
@@ -215,24 +219,30 @@ function Erased({ at }: { at: string }) {
 function KeyQueue(message: ShownMessage) {
   const { keyQueue, box, partitionKey } = message;
   if (!keyQueue) return null;
+  const { before, behind } = keyQueue;
+  const entry = ({ id, messageType, place }: ListedMessage) => (
+    <li>
+      <div>
+        {id === message.id ? (
+          <span class="strong">This message</span>
+        ) : (
+          <a href={href('message', { id })}>{oneLine(messageType, 60)}</a>
+        )}
+      </div>
+      <Badge of={place} />
+    </li>
+  );
+  const distant = before.slice(0, -keyNeighbours);
+  const near = [...before.slice(-keyNeighbours), message, ...behind];
   return (
     <Card
       title="Queue for this key"
       actions={<a href={href('messages', { box, partitionKey, order: 'oldest' })}>All pending</a>}
     >
       <ol class="rows queue">
-        {[...keyQueue.before, message, ...keyQueue.behind].map(({ id, messageType, place }) => (
-          <li>
-            <div>
-              {id === message.id ? (
-                <span class="strong">This message</span>
-              ) : (
-                <a href={href('message', { id })}>{oneLine(messageType, 60)}</a>
-              )}
-            </div>
-            <Badge of={place} />
-          </li>
-        ))}
+        {distant.map(entry)}
+        {distant.length > 0 && <li class="muted">More messages may be in between.</li>}
+        {near.map(entry)}
       </ol>
     </Card>
   );

@@ -148,12 +148,17 @@ function NextStep({ kind, advice, lane, ...filter }: Action) {
 const nameOf = (lane: LaneStatus['lane']) => oneLine(laneLabel(lane), 80);
 
 function State(status: LaneStatus) {
-  const { state, pause, throttled, rate, recentlyProcessed: recent } = status;
+  const { state, pause, throttled, rate, blockedKeys, recentlyProcessed: recent } = status;
   const missing = state === 'ready' && missingWorker(status);
+  const blocked = blockedKeys.count > 0;
+  // A lane is not "Ready" while it lacks a worker, or while some of its keys cannot move.
+  const showsState = state !== 'ready' || (!missing && !blocked);
   const until = (pause ?? throttled)?.until;
   return (
     <>
-      {missing ? <Badge of="warning">No {missing}</Badge> : <Badge of={state} />}
+      {showsState && <Badge of={state} />}
+      {missing && <Badge of="warning">No {missing}</Badge>}{' '}
+      {blocked && <Badge of="problem">{plural(blockedKeys, 'blocked key')}</Badge>}
       {until && (
         <small class="muted">
           {' '}

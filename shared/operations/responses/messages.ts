@@ -84,7 +84,10 @@ export interface ShownMessage extends ListedMessage {
   readonly payload?: string;
   /** The last five failed attempts, newest first. Empty for the outbox. */
   readonly attempts: readonly FailedAttempt[];
-  /** The nearest unfinished messages of its key, in order. Null if it has no key or has ended. */
+  /**
+   * The nearest unfinished messages of its key, in order. `before` also has the Failed message that blocks the key,
+   * however far ahead that is. Null if it has no key or has ended.
+   */
   readonly keyQueue: Readonly<Record<'before' | 'behind', readonly ListedMessage[]>> | null;
   /** If an operator replaced the payload: the row that keeps the original, and who did it and why. */
   readonly original: { readonly id: string; readonly note: string; readonly payload?: string } | null;
@@ -96,3 +99,6 @@ export interface ShowResponse {
   /** Only for a short id: the search stopped early, so it may have missed a message. */
   readonly more?: boolean;
 }
+
+/** How many of the nearest messages `keyQueue` has on each side. */
+export const keyNeighbours = 5;

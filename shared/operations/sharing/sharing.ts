@@ -25,6 +25,12 @@ export function sharingOf(row: Row): Sharing | undefined {
   };
 }
 
+/** Reads a lane's `owners`, and names the deployment that wrote its record last. */
+export function lastOwnerOf(row: Row): string | undefined {
+  const [last] = ownersIn(row.textOrNull('owners')).toSorted((a, b) => b.seen - a.seen);
+  return last?.deployment.source ?? last?.deployment.serviceName ?? undefined;
+}
+
 function overlap(a: OwnerRecord, b: OwnerRecord, nowMs: number): boolean {
   const bothRun = Math.min(a.until, b.until) >= nowMs;
   return bothRun && Math.min(a.seen, b.seen) >= Math.max(a.since, b.since) + OVERLAP_MS;

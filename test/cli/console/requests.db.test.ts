@@ -16,10 +16,12 @@ const open = consoleOver(db);
 
 describe('the console', () => {
   it('names its database, without the password', async () => {
-    const { protocol, host, pathname, password } = new URL(db.url);
+    const { protocol, host, hostname, pathname, password } = new URL(db.url);
     const about = await open.visitor.get(`${open.visitor.base}about`);
     expect(JSON.parse(about.body)).toEqual({
       where: `${protocol}//${host}${pathname}`,
+      service: null,
+      place: `${pathname.slice(1)} on ${hostname}`,
       kind: 'database',
       readOnly: false,
       traceUrl: expect.any(String),
@@ -183,7 +185,7 @@ describe('the command', () => {
         const own = await startConsoleProcess(['--url', other.url, ...given]);
         const inside = await enter(own);
         const about = await inside.get(`${inside.base}about`).finally(() => own.stop());
-        expect(about.body).toContain(`"where":"${new URL(other.url).pathname.slice(1)}, schema billing`);
+        expect(about.body).toContain(`"place":"${new URL(other.url).pathname.slice(1)}, schema billing`);
       }
     } finally {
       await other.drop();

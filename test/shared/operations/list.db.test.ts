@@ -107,6 +107,27 @@ describe('look-alike failures', () => {
   });
 });
 
+it.each(['outbox', 'inbox'] as const)(
+  'shows the Failed message that blocks a key of the %s, however far ahead it is',
+  async (box) => {
+    if (box === 'outbox') {
+      await row(failedColumns({ partition_key: 'k', blocks_key: true }));
+      for (let n = 0; n < 8; n++) await row({ partition_key: 'k', parked: true });
+    } else {
+      await db.inbox.ingest(Array.from({ length: 9 }, () => inboxRow({ partitionKey: 'k' })));
+      const { messages } = await db.inbox.claim(claimRequest({ limit: 1 }));
+      const failures = messages.map((message) => ({ message, reason: 'x', retryInSeconds: undefined }));
+      await db.inbox.markFailed(failures, { onFailedKey: 'block' });
+    }
+    const rows = await db.rows(box, {});
+    const ids = rows.toSorted((a, b) => Number(a.sequence) - Number(b.sequence)).map(({ id }) => String(id));
+    const ahead = async (at: number) => (await show(ids[at]))?.keyQueue?.before.map(({ id }) => id);
+
+    expect(await ahead(8)).toEqual([ids[0], ...ids.slice(3, 8)]);
+    expect(await ahead(2)).toEqual(ids.slice(0, 2));
+  },
+);
+
 describe('a requeue with another payload', () => {
   const repair = { command: 'requeue', payload: '{"fixed":1}', by: 'Ada', reason: 'wrong currency' } as const;
   const note = 'Payload replaced by Ada: wrong currency';
