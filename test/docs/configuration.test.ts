@@ -2,12 +2,13 @@ import { globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { retryBackoff } from '../../shared/core/backoff.ts';
 import { defaults } from '../../shared/core/defaults.ts';
+import { hostRules } from '../../shared/host/host.ts';
 import * as lambda from '../../shared/lambda/postgres/index.ts';
 import { databaseHost } from '../../shared/lambda/settings/database.ts';
 import { destination } from '../../shared/lambda/settings/destinations.ts';
-import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { relayDefaults } from '../../shared/outbox/relay-options.ts';
 import { expectTables } from '../support/tables.ts';
+import { typeOf, variableSections } from '../support/variable-reference.ts';
 import { watchWarnings } from '../support/warnings.ts';
 
 const root = new URL('../../', import.meta.url);
@@ -77,7 +78,6 @@ const named = (rows: string[][]): string[] => rows.flatMap(([first]) => first?.m
 const besideVariables = named(rowsUnder('### The relay').map((row) => row.slice(3)));
 
 const handle = () => undefined;
-const readVariables = (given: object) => readSettings({ RELAYBOX_DATABASE_URL: 'postgres://h/d', ...given });
 
 /** Each function, by its heading, as it reads any options. */
 const functions: Record<string, (options: object) => unknown> = {
@@ -108,36 +108,58 @@ function rangeOf(name: string, read: (given: object) => unknown): string | undef
   }
 }
 
-it('the ranges and defaults in docs/configuration.md come from the code', async () => {
-  watchWarnings();
-  const { relay, messageLease, retention } = readVariables({});
+/** The first table under a heading. */
+function tableUnder(heading: string): string {
+  const section = page.split(`\n### ${heading}\n`)[1]?.split(/^#/m)[0];
+  return /^\|.*(\n\|.*)+/m.exec(section ?? '')?.[0] ?? expect.fail(`No table stands under "${heading}"`);
+}
+
+function variableTables(): [string, unknown[][]][] {
+  return [...variableSections()].map(([heading, rows]) => {
+    const table = tableUnder(heading);
+    const columns = table.split('\n')[0]?.match(/\w+/g) ?? [];
+    return [table, rows.map((row) => columns.map((column) => row[column]))];
+  });
+}
+
+/** The page describes the options. Their ranges and their defaults are the code's. */
+function optionTables(): [string, unknown[][]][] {
   const { batchSize, parallelism, inboxMaxRetries: maxRetries } = defaults;
   const retry = [retryBackoff.firstSeconds, retryBackoff.factor, retryBackoff.maxSeconds].join(', ');
   const usual: Record<string, unknown> = {
     ...relayDefaults,
     ...{ batchSize, parallelism, maxRetries, retry, onFailedKey: undefined },
-    RELAYBOX_MODE: `\`${relay.mode}\``,
-    RELAYBOX_POLL_SECONDS: relay.pollSeconds,
-    RELAYBOX_PARALLELISM: relay.parallelism,
-    RELAYBOX_LEASE_SECONDS: relay.leaseSeconds,
-    RELAYBOX_AFTER_SUCCESS: `\`${relay.afterSuccess}\``,
-    RELAYBOX_ON_FAILED_KEY: `\`${relay.onFailedKey}\``,
-    RELAYBOX_RETRY: `\`${JSON.stringify(relay.retry)}\``,
-    RELAYBOX_BREAKER: `\`${JSON.stringify(relay.breaker)}\``,
-    RELAYBOX_MESSAGE_LEASE_SECONDS: messageLease.minimumSeconds,
-    RELAYBOX_LEASE_MARGIN_SECONDS: messageLease.marginSeconds,
-    RELAYBOX_OUTBOX_RETENTION_DAYS: retention.outboxDays,
-    RELAYBOX_INBOX_RETENTION_DAYS: retention.inboxDays,
-    RELAYBOX_RECEIPT_RETENTION_DAYS: retention.receiptsDays,
   };
-  const tables: Record<string, unknown[][]> = {};
-  for (const section of page.split(/^#+ /m)) {
-    const read = functions[section.split('\n')[0] ?? ''] ?? readVariables;
-    for (const table of section.match(/^\| (Variable|Option|Field of `relay`) \| Type .*(\n\|.*)+/gm) ?? [])
-      tables[table] = rowsOf(table).map(([first = '', type, told, ...rest]) => {
+  return Object.entries(functions).flatMap(([heading, read]) => {
+    const section = page.split(`\n### ${heading}\n`)[1]?.split(/^#/m)[0] ?? '';
+    const tables = section.match(/^\| (Option|Field of `relay`) \| Type .*(\n\|.*)+/gm) ?? [];
+    return tables.map((table): [string, unknown[][]] => [
+      table,
+      rowsOf(table).map(([first = '', type, told, ...rest]) => {
         const name = first.replaceAll('`', '');
         return [first, rangeOf(name, read) ?? type, usual[name] ?? told, ...rest];
-      });
-  }
-  await expectTables('docs/configuration.md', tables);
+      }),
+    ]);
+  });
+}
+
+function hostTable(): [string, unknown[][]] {
+  const table = tableUnder('Hosts');
+  const description = rowsOf(table)[0]?.at(-1);
+  return [table, [['`drainSeconds`', typeOf(hostRules.drainSeconds), defaults.drainSeconds, description]]];
+}
+
+it('the tables in docs/configuration.md come from the code', async () => {
+  watchWarnings();
+  const tables = [...variableTables(), ...optionTables(), hostTable()];
+  await expectTables('docs/configuration.md', Object.fromEntries(tables));
+});
+
+it('the defaults that the comments of the props repeat are those of the code', () => {
+  const rows = rowsOf(read('docs/construct.md'));
+  const defaultsOf = (prop: string) => rows.filter(([name]) => name === `\`${prop}\``).map((row) => row[2]);
+  expect(defaultsOf('outboxRetention')).toEqual([`\`Duration.days(${defaults.outboxRetentionDays})\``]);
+  for (const prop of ['inboxRetention', 'receiptRetention'])
+    expect(defaultsOf(prop)).toEqual([`\`Duration.days(${defaults.inboxRetentionDays})\``]);
+  expect(defaultsOf('parallelism')).toContain(`\`${defaults.relayParallelism}\``);
 });

@@ -107,63 +107,150 @@ const backoffOver = (fallback: Backoff) =>
     ),
   );
 
-/** The variables that `readSettings` reads. docs/configuration.md explains each. */
+/**
+ * The variables that `readSettings` reads. The tables of docs/configuration.md are generated from this list: a line
+ * comment names the section, and a doc comment makes a row. The page describes the other variables in its own words.
+ */
 export const variables = optional({
+  // Database and tables
+  /** The database's address and login details. */
   RELAYBOX_DATABASE: fromText(databaseHost),
+  /** A connection URL. It contains the password, so use it only locally and in tests. */
   RELAYBOX_DATABASE_URL: v.pipe(
     text(),
     v.url(
       'a URL like postgres://user:password@host:5432/database, without quotes, and with special characters percent-encoded',
     ),
   ),
+  /** The schema that contains Relaybox's tables. @default `public`, or `dbo` on SQL Server */
   RELAYBOX_SCHEMA: text(),
+  /** The outbox table. @default `outbox_messages`, or `OutboxMessages` on SQL Server */
   RELAYBOX_OUTBOX_TABLE: text(),
+  /** The inbox table. @default `inbox_messages`, or `InboxMessages` on SQL Server */
   RELAYBOX_INBOX_TABLE: text(),
+  /** SQL Server only: [how much of each query plan is forced](engines.md#error-8622-plan-hints). @default `strict` */
   RELAYBOX_PLAN_HINTS: oneOf(...planHintLevels),
+
+  // Identity and routes
+  /** Your service's name, sent with every message. An EventBridge destination requires it. */
   RELAYBOX_SOURCE: text(),
-  POWERTOOLS_SERVICE_NAME: v.string(),
-  RELAYBOX_SERVICE_NAME: v.string(),
+  /**
+   * Silences the warnings and the alarm about [shared tables](guides/several-services.md#shared-tables). The construct
+   * sets it if you accept that finding.
+   */
   RELAYBOX_SHARED_TABLES: oneOf('accepted'),
+  /** Maps each destination name to a queue, topic or bus, as shown below. @default `{}` */
   RELAYBOX_DESTINATIONS: fromText(named(destination)),
-  AWS_ENDPOINT_URL_SQS: text(),
-  AWS_ENDPOINT_URL_SNS: text(),
-  AWS_ENDPOINT_URL_EVENTBRIDGE: text(),
+  /** The URL of the relay's wake queue. Without it, messages wait for the next sweep. */
   RELAYBOX_WAKE_QUEUE_URL: text(),
-  ...wakeQueueVariables,
+  /** Selects which [metrics](metrics.md#metrics) are written. @default `full` */
   RELAYBOX_MONITORING: oneOf('essential', 'full'),
+
+  // Schedules
+  /** The time between this function's scheduled runs. */
+  RELAYBOX_SWEEP_SECONDS: integer(1, 31_536_000),
+
+  // The relay
+  /** See [the prop `mode`](construct.md#relayoptions). @option mode */
+  RELAYBOX_MODE: oneOf('scheduled', 'continuous'),
+  /** How often an idle relay looks for work in `continuous` mode. @option pollMs */
+  RELAYBOX_POLL_SECONDS: integer(1, 900),
+  /**
+   * Messages per read. By default, a run starts with 160, and grows to 960 if the broker keeps up.
+   * @default adaptive
+   * @option batchSize
+   */
+  RELAYBOX_BATCH_SIZE: fromText(common.batchSize),
+  /** Concurrent broker calls per destination. @option parallelism */
+  RELAYBOX_PARALLELISM: fromText(common.parallelism),
+  /** How long a bucket's lease lasts. The relay extends it while it works. @option leaseMs */
+  RELAYBOX_LEASE_SECONDS: integer(1, 43_200),
+  /** What happens to a published row. @option afterSuccess */
+  RELAYBOX_AFTER_SUCCESS: oneOf('keep', 'delete', 'archive'),
+  /**
+   * Whether a Failed message [blocks its key](guides/keep-order.md#3-decide-what-happens-behind-a-failed-message). The
+   * option takes a function, which gets the destination's name and returns one of these values.
+   * @option onFailedKey
+   */
+  RELAYBOX_ON_FAILED_KEY: common.onFailedKey,
+  /**
+   * The delay between attempts to publish a message. On a FIFO destination it is at most 200 s, to stay within the
+   * five-minute deduplication window.
+   * @option retry
+   */
+  RELAYBOX_RETRY: backoffOver(retryBackoff),
+  /** How long the relay waits before it tries an unavailable destination again. @option breaker */
+  RELAYBOX_BREAKER: backoffOver(breakerBackoff),
+
+  // Handlers
+  /**
+   * The default for `parallelism`. The construct sets it to the value that its `connections` check assumes. If your code
+   * sets a higher value, Relaybox logs a warning.
+   */
+  RELAYBOX_HANDLER_PARALLELISM: integer(1, 100),
+
+  // Leases
+  /**
+   * The minimum length of a handler's lease on a message. The construct sets it to the function's timeout plus the
+   * default margin.
+   */
+  RELAYBOX_MESSAGE_LEASE_SECONDS: integer(1, 43_200),
+  /** A lease lasts at least this much longer than the invocation. */
+  RELAYBOX_LEASE_MARGIN_SECONDS: integer(1, 900),
+
+  // Retention
+  /** How long to keep an outbox message after it is published or discarded. @prop outboxRetention */
+  RELAYBOX_OUTBOX_RETENTION_DAYS: days,
+  /** How long to keep a finished inbox message. Its duplicates are recognised only during this time. @prop inboxRetention */
+  RELAYBOX_INBOX_RETENTION_DAYS: days,
+  /** How long to keep the receipts by which an `sqsConsumer` recognises duplicates. @prop receiptRetention */
+  RELAYBOX_RECEIPT_RETENTION_DAYS: days,
+  /** Discards Failed messages at this age, unless they block a key. @default no limit @prop failedRetention */
+  RELAYBOX_FAILED_RETENTION_DAYS: integer(1, 3650),
+  /** Discards unreadable records at this age. @default as for Failed messages @prop unreadableRetention */
+  RELAYBOX_UNREADABLE_RETENTION_DAYS: integer(1, 3650),
+
+  // Described with the options that they stand for
   RELAYBOX_CONSUMER: text(),
   RELAYBOX_INBOX_SOURCE: text(),
   RELAYBOX_INBOX_MESSAGE_TYPES: v.pipe(typeList, common.messageTypes),
   RELAYBOX_CLOUDEVENT_IDENTITY: common.cloudEventIdentity,
   RELAYBOX_ENVELOPE_MARK: common.envelopeMark,
   RELAYBOX_FIFO_GROUP: common.fifoGroup,
-  RELAYBOX_MODE: oneOf('scheduled', 'continuous'),
-  RELAYBOX_POLL_SECONDS: integer(1, 900),
-  RELAYBOX_SWEEP_SECONDS: integer(1, 31_536_000),
-  RELAYBOX_BATCH_SIZE: fromText(common.batchSize),
-  RELAYBOX_PARALLELISM: fromText(common.parallelism),
-  RELAYBOX_LEASE_SECONDS: integer(1, 43_200),
-  RELAYBOX_AFTER_SUCCESS: oneOf('keep', 'delete', 'archive'),
-  RELAYBOX_ON_FAILED_KEY: common.onFailedKey,
-  RELAYBOX_RETRY: backoffOver(retryBackoff),
-  RELAYBOX_BREAKER: backoffOver(breakerBackoff),
-  RELAYBOX_MESSAGE_LEASE_SECONDS: integer(1, 43_200),
-  RELAYBOX_LEASE_MARGIN_SECONDS: integer(1, 900),
-  RELAYBOX_HANDLER_PARALLELISM: integer(1, 100),
-  RELAYBOX_OUTBOX_RETENTION_DAYS: days,
-  RELAYBOX_INBOX_RETENTION_DAYS: days,
-  RELAYBOX_RECEIPT_RETENTION_DAYS: days,
-  RELAYBOX_FAILED_RETENTION_DAYS: integer(1, 3650),
-  RELAYBOX_UNREADABLE_RETENTION_DAYS: integer(1, 3650),
+
+  // Described under "Other variables"
+  POWERTOOLS_SERVICE_NAME: v.string(),
+  RELAYBOX_SERVICE_NAME: v.string(),
+  AWS_ENDPOINT_URL_SQS: text(),
+  AWS_ENDPOINT_URL_SNS: text(),
+  AWS_ENDPOINT_URL_EVENTBRIDGE: text(),
   RELAYBOX_READ_ONLY: fromText(flag),
+  ...wakeQueueVariables,
 });
+
+/** What an unset variable counts as. docs/configuration.md is generated from this too. */
+export const variableDefaults = {
+  RELAYBOX_MODE: 'scheduled',
+  RELAYBOX_POLL_SECONDS: defaults.pollSeconds,
+  RELAYBOX_PARALLELISM: defaults.relayParallelism,
+  RELAYBOX_LEASE_SECONDS: defaults.bucketLeaseSeconds,
+  RELAYBOX_AFTER_SUCCESS: 'keep',
+  RELAYBOX_ON_FAILED_KEY: 'block',
+  RELAYBOX_RETRY: retryBackoff,
+  RELAYBOX_BREAKER: breakerBackoff,
+  RELAYBOX_MESSAGE_LEASE_SECONDS: defaults.messageLeaseSeconds,
+  RELAYBOX_LEASE_MARGIN_SECONDS: defaults.leaseMarginSeconds,
+  RELAYBOX_OUTBOX_RETENTION_DAYS: defaults.outboxRetentionDays,
+  RELAYBOX_INBOX_RETENTION_DAYS: defaults.inboxRetentionDays,
+  RELAYBOX_RECEIPT_RETENTION_DAYS: defaults.inboxRetentionDays,
+} as const;
 
 /**
  * Reads the environment. An empty variable counts as not set.
  * @throws {ConfigurationError} with every variable at fault, and without their values
  */
 export function readSettings(environment: Environment = process.env, { ownStore = false } = {}): Settings {
-  const env = readVariables(environment, ownStore);
+  const env = { ...variableDefaults, ...defined(readVariables(environment, ownStore)) };
   return {
     database: env.RELAYBOX_DATABASE ?? { url: env.RELAYBOX_DATABASE_URL ?? '' },
     tables: defined({
@@ -191,26 +278,26 @@ export function readSettings(environment: Environment = process.env, { ownStore 
     envelopeMark: env.RELAYBOX_ENVELOPE_MARK,
     fifoGroup: env.RELAYBOX_FIFO_GROUP,
     relay: {
-      mode: env.RELAYBOX_MODE ?? 'scheduled',
-      pollSeconds: env.RELAYBOX_POLL_SECONDS ?? defaults.pollSeconds,
+      mode: env.RELAYBOX_MODE,
+      pollSeconds: env.RELAYBOX_POLL_SECONDS,
       sweepSeconds: env.RELAYBOX_SWEEP_SECONDS,
       batchSize: env.RELAYBOX_BATCH_SIZE,
-      parallelism: env.RELAYBOX_PARALLELISM ?? defaults.relayParallelism,
-      leaseSeconds: env.RELAYBOX_LEASE_SECONDS ?? defaults.bucketLeaseSeconds,
-      afterSuccess: env.RELAYBOX_AFTER_SUCCESS ?? 'keep',
-      onFailedKey: env.RELAYBOX_ON_FAILED_KEY ?? 'block',
-      retry: env.RELAYBOX_RETRY ?? retryBackoff,
-      breaker: env.RELAYBOX_BREAKER ?? breakerBackoff,
+      parallelism: env.RELAYBOX_PARALLELISM,
+      leaseSeconds: env.RELAYBOX_LEASE_SECONDS,
+      afterSuccess: env.RELAYBOX_AFTER_SUCCESS,
+      onFailedKey: env.RELAYBOX_ON_FAILED_KEY,
+      retry: env.RELAYBOX_RETRY,
+      breaker: env.RELAYBOX_BREAKER,
     },
     budgetedParallelism: env.RELAYBOX_HANDLER_PARALLELISM,
     messageLease: {
-      minimumSeconds: env.RELAYBOX_MESSAGE_LEASE_SECONDS ?? defaults.messageLeaseSeconds,
-      marginSeconds: env.RELAYBOX_LEASE_MARGIN_SECONDS ?? defaults.leaseMarginSeconds,
+      minimumSeconds: env.RELAYBOX_MESSAGE_LEASE_SECONDS,
+      marginSeconds: env.RELAYBOX_LEASE_MARGIN_SECONDS,
     },
     retention: {
-      outboxDays: env.RELAYBOX_OUTBOX_RETENTION_DAYS ?? defaults.outboxRetentionDays,
-      inboxDays: env.RELAYBOX_INBOX_RETENTION_DAYS ?? defaults.inboxRetentionDays,
-      receiptsDays: env.RELAYBOX_RECEIPT_RETENTION_DAYS ?? defaults.inboxRetentionDays,
+      outboxDays: env.RELAYBOX_OUTBOX_RETENTION_DAYS,
+      inboxDays: env.RELAYBOX_INBOX_RETENTION_DAYS,
+      receiptsDays: env.RELAYBOX_RECEIPT_RETENTION_DAYS,
       failedDays: env.RELAYBOX_FAILED_RETENTION_DAYS,
       unreadableDays: env.RELAYBOX_UNREADABLE_RETENTION_DAYS,
     },
