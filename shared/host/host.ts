@@ -58,13 +58,13 @@ export async function startHost(tasks: readonly Task[], options: HostOptions): P
     healthPort,
     healthAddress = '127.0.0.1',
   } = options;
+  const signals = options.stopOnSignals === false ? [] : ['SIGTERM', 'SIGINT'];
   const workers: Worker[] = [];
   const server = healthPort === undefined ? undefined : await serveHealth(workers, healthPort, healthAddress);
   const stopping = new AbortController();
   setMaxListeners(0, stopping.signal);
   const timing = { pollSeconds, timeoutSeconds, drainSeconds };
   workers.push(...tasks.map((task) => new Worker(task, timing, stopping.signal)));
-  const signals = options.stopOnSignals === false ? [] : ['SIGTERM', 'SIGINT'];
   const unlisten = stopOnSignals(signals, stop);
 
   const stopped = Promise.all(workers.map(({ ended }) => ended)).then(async () => {

@@ -71,13 +71,13 @@ export async function startIngestOn<Tx>(
   const settings = options?.settings ?? readSettings(process.env, engine);
   const required = settings.inboxSource === undefined ? ['queueUrl', 'source'] : ['queueUrl'];
   checkOptions('startIngest', options, { ...queueRules, ...ingestRules }, required);
-  const { source = settings.inboxSource, pollers = 2 } = options;
+  const { source = settings.inboxSource, pollers = 2, queueUrl, ...host } = options;
   const ingest = ingestFor(engine)({ ...without(options, queueRules), settings });
   const { queuePoller } = await import('./queue.ts');
-  const run = queuePoller(ingest, options.queueUrl, settings.endpoints.sqs);
+  const run = queuePoller(ingest, queueUrl, settings.endpoints.sqs);
   return await startHost(
     Array.from({ length: pollers }, (_, n) => ({ name: `ingest ${source} ${n}`, run })),
-    options,
+    host,
   );
 }
 

@@ -1,11 +1,11 @@
 /** The pipeline of `outbox.add` and `inbox.add`. */
 import { MessageRefused } from '../core/errors.ts';
 import { warnOnce } from '../core/warn.ts';
-import type { Catalogue } from './catalogue.ts';
+import { type Catalogue, definitionOf, type MessageDefinition } from './catalogue.ts';
 import { inherited, isReplay, type MessageContext } from './context.ts';
 import { contentBytes, sizes } from './limits.ts';
 import type { AddResult, NewMessage, OutboxRow } from './message.ts';
-import { checkStoredForm } from './schema.ts';
+import { applyCatalogue, checkStoredForm } from './schema.ts';
 
 /** What `add` returns for a list: one result per message, in the same order. */
 export type AddResults<List extends readonly unknown[]> = { -readonly [Index in keyof List]: AddResult };
@@ -30,15 +30,21 @@ export interface Add<Before extends unknown[], Message> {
   (...args: [...Before, messages: Message | ListOf<Message>]): Promise<AddResult | AddResult[]>;
 }
 
+type Given = Pick<NewMessage, 'messageType' | 'payload' | 'partitionKey'>;
+
+/** Why the message at this place in the list cannot be added. */
+interface Refusal {
+  readonly error: unknown;
+  readonly index: number;
+}
+
 type Row = Pick<OutboxRow, 'messageType' | 'payload' | 'headers'>;
 
 /** The steps that the outbox or the inbox supplies, in order. */
-export interface AddSteps<Given, BoxRow extends Row> {
+export interface AddSteps<Message, BoxRow extends Row> {
   readonly messages: Catalogue | undefined;
-  /** Validates a message against its definition, and fills in the definition's values. */
-  complete(catalogue: Catalogue, message: Given): Promise<Given>;
-  /** Checks and serialises a message. Throws `MessageRefused`. */
-  toRow(message: Given): BoxRow;
+  /** Checks and serialises a message. It already has its definition's key. Throws `MessageRefused`. */
+  toRow(message: Message, definition: MessageDefinition | undefined): BoxRow;
   /** What a row counts towards the byte limit of one add. */
   bytesOf(row: BoxRow): number;
   /** Checks the rules that involve several rows. */
@@ -57,20 +63,20 @@ const CHUNK_ROWS = 1_000;
 const CHUNK_BYTES = 8 * 1024 * 1024;
 
 /** Gives `add` a list, and answers in the form in which the messages were given. */
-export async function oneOrMany<Given>(
-  given: Given | readonly Given[],
-  add: (messages: readonly Given[]) => Promise<AddResult[]>,
+export async function oneOrMany<Message>(
+  given: Message | readonly Message[],
+  add: (messages: readonly Message[]) => Promise<AddResult[]>,
 ): Promise<AddResult | AddResult[] | undefined> {
-  const messages = (Array.isArray(given) ? given : [given]) as readonly Given[];
+  const messages = (Array.isArray(given) ? given : [given]) as readonly Message[];
   refuseOver(sizes.messages, messages.length, 'messages', 'messages in one add');
   const results = await add(messages);
   return Array.isArray(given) ? results : results[0];
 }
 
-/** Checks every message before it writes any. */
-export async function addAll<Given, BoxRow extends Row>(
-  messages: readonly Given[],
-  steps: AddSteps<Given, BoxRow>,
+/** Takes the messages as they are at the call, and checks them all before it writes any. */
+export async function addAll<Message extends Given, BoxRow extends Row>(
+  messages: readonly Message[],
+  steps: AddSteps<Message, BoxRow>,
 ): Promise<AddResult[]> {
   const rows = await toRows(messages, steps);
   if (steps.messages) for (const row of rows) await checkStoredForm(steps.messages, row);
@@ -92,27 +98,59 @@ export function refuseOver(limit: number, actual: number, field: string, unit: s
   if (actual > limit) throw new MessageRefused(field, `at most ${limit} ${unit}`, String(actual));
 }
 
-/** A refusal names the message's place in the list. */
-async function toRows<Given, BoxRow extends Row>(
-  messages: readonly Given[],
-  steps: AddSteps<Given, BoxRow>,
+/**
+ * Reads all messages before it first waits, because the caller may change them as soon as `add` returns. So every schema
+ * starts here too, and its verdict is awaited afterwards.
+ */
+async function toRows<Message extends Given, BoxRow extends Row>(
+  messages: readonly Message[],
+  steps: AddSteps<Message, BoxRow>,
 ): Promise<BoxRow[]> {
+  const { length } = messages;
   const rows: BoxRow[] = [];
+  const verdicts: Promise<Refusal | undefined>[] = [];
+  let unfit: Refusal | undefined;
   let bytes = 0;
   try {
     for (const given of messages) {
-      // Without a catalogue nothing is awaited, so all payloads are serialised before the caller can change them.
-      const row = steps.toRow(steps.messages ? await steps.complete(steps.messages, given) : given);
+      if (steps.messages) verdicts.push(validate(steps.messages, given, rows.length));
+      const definition = steps.messages && definitionOf(steps.messages, given?.messageType);
+      const row = steps.toRow(definition ? withKey(definition, given) : given, definition);
       bytes += steps.bytesOf(row);
       refuseOver(sizes.addedBytes, bytes, 'messages', 'bytes of payload in one add');
       rows.push(bytes > CHUNK_BYTES ? offHeap(row) : row);
     }
-    return rows;
   } catch (error) {
-    if (messages.length === 1 || !(error instanceof MessageRefused)) throw error;
-    const place = `message ${rows.length + 1} of ${messages.length}`;
-    throw new MessageRefused(error.field, error.limit, `${error.actual} (${place})`);
+    unfit = { error, index: rows.length };
   }
+  // A schema's verdict comes first: an invalid payload may be why its key could not be computed.
+  for (const verdict of verdicts) refuse(await verdict, length);
+  refuse(unfit, length);
+  return rows;
+}
+
+/** Never rejects, because the verdicts behind a refused message are not awaited. */
+async function validate(catalogue: Catalogue, message: Given, index: number): Promise<Refusal | undefined> {
+  try {
+    // With a key of its own, the definition's key is not computed a second time.
+    await applyCatalogue(catalogue, { ...message, partitionKey: '' } as NewMessage);
+    return undefined;
+  } catch (error) {
+    return { error, index };
+  }
+}
+
+function withKey<Message extends Given>(definition: MessageDefinition, message: Message): Message {
+  const partitionKey = message.partitionKey ?? definition.partitionKey?.(message.payload);
+  return partitionKey === undefined ? message : { ...message, partitionKey };
+}
+
+/** Throws the refusal, if there is one, with the message's place in its list. */
+function refuse(refusal: Refusal | undefined, length: number): void {
+  if (!refusal) return;
+  const { error, index } = refusal;
+  if (length === 1 || !(error instanceof MessageRefused)) throw error;
+  throw new MessageRefused(error.field, error.limit, `${error.actual} (message ${index + 1} of ${length})`);
 }
 
 /**

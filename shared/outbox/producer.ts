@@ -7,7 +7,6 @@ import type { Catalogue, NewMessageOf } from '../message/catalogue.ts';
 import { isUuid } from '../message/id.ts';
 import { type DestinationTable, sizes } from '../message/limits.ts';
 import type { AddResult, CancelResult, NewMessage, OutboxRow } from '../message/message.ts';
-import { applyCatalogue } from '../message/schema.ts';
 import { type OpenSpan, traced } from '../message/trace.ts';
 import { shown, toOutboxRow, unknownName } from '../message/validate.ts';
 import { tryToWake } from '../publish/waker.ts';
@@ -101,14 +100,12 @@ export function createOutbox<Tx, Messages extends Catalogue = Catalogue>(
     const added: OutboxRow[] = [];
     const results = await addAll<NewMessage, OutboxRow>(messages, {
       messages: options.messages,
-      complete: applyCatalogue,
-      toRow: (message) =>
-        toOutboxRow(
-          message,
-          lookUp(message?.destination, options.destinations),
-          headers,
-          context.correlationId,
-        ),
+      toRow(given, definition) {
+        const destination = definition?.destination;
+        const message = destination === undefined ? given : { ...given, destination };
+        const limits = lookUp(message?.destination, options.destinations);
+        return toOutboxRow(message, limits, headers, context.correlationId);
+      },
       // Counting the headers too, as the inbox does, would refuse lists that earlier releases took.
       bytesOf: ({ payload }) => Buffer.byteLength(payload),
       checkTogether(rows) {

@@ -7,7 +7,7 @@ import type { Catalogue } from '../../message/catalogue.ts';
 import type { NewInboxMessage, NewInboxMessageOf } from '../../message/inbox-message.ts';
 import { contentBytes } from '../../message/limits.ts';
 import type { AddResult } from '../../message/message.ts';
-import { applyCatalogue, catalogue } from '../../message/schema.ts';
+import { catalogue } from '../../message/schema.ts';
 import { inboxWakers, wakeQueuesFromEnvironment } from '../../publish/inbox-wakers.ts';
 import { invocationTraceparent } from '../../publish/traceparent.ts';
 import { tryToWake, wakeTypes } from '../../publish/waker.ts';
@@ -64,7 +64,6 @@ export function addToInbox(
     const context = inheritedWith(traceparent());
     return addAll<NewInboxMessage, NewInboxRow>(messages, {
       messages: options.messages,
-      complete: withCatalogue,
       toRow: (message) => toInboxRow(message, context, options.consumer),
       bytesOf: contentBytes,
       async insert(rows, later) {
@@ -80,15 +79,6 @@ export function addToInbox(
       },
     });
   });
-}
-
-/** A definition's destination concerns only the outbox. */
-async function withCatalogue(messages: Catalogue, message: NewInboxMessage): Promise<NewInboxMessage> {
-  const { partitionKey } = await applyCatalogue(
-    messages,
-    message as NewInboxMessage & { destination: never },
-  );
-  return { ...message, ...(partitionKey !== undefined && { partitionKey }) };
 }
 
 const rules = optional({

@@ -9,8 +9,8 @@ import type { NewInboxMessage, NewInboxMessageOf } from '../../message/inbox-mes
 import { laneLabel } from '../../operations/format.ts';
 import type { InboxWakers } from '../../publish/inbox-wakers.ts';
 import type { Waker } from '../../publish/waker.ts';
-import { BARE } from '../../transaction/savepoints.ts';
 import { bindOutbox, type FullBoundOutbox, notTx } from './bound-outbox.ts';
+import { type BoxCall, withOwnTurn } from './own-turn.ts';
 
 /** The inbox of a transaction that Relaybox manages. */
 export interface BoundInbox<Messages extends Catalogue = Catalogue> {
@@ -40,25 +40,21 @@ export function bindBoxes<Tx>(
   const { outbox, committed } = bindOutbox(within, connections, options);
   const bound = bindInbox(
     (...args) => within.scope.use((transaction) => connections.inbox.add(transaction, ...args)),
-    {
-      ...options,
-      wakers,
-      consumer,
-    },
+    { ...options, wakers, consumer },
+    (call) => withOwnTurn(within, call),
   );
-  const add = (given: NewInboxMessage) =>
-    within.nesting.run(BARE, { writes: () => true, ours: true, send: () => bound.inbox.add(given) });
   return {
     outbox,
-    inbox: { add } as BoundInbox,
+    inbox: bound.inbox,
     committed: async () => void (await Promise.all([committed(), bound.committed()])),
   };
 }
 
-/** The inbox alone. Your own store needs no more than its method `add` for it. */
+/** The inbox alone. Your own store needs no more than its method `add` for it, and has no turns to wait for. */
 export function bindInbox(
   insert: InsertInbox,
   { wakers, telemetry, ...options }: AddOptions & InboxBinding & { readonly telemetry: Telemetry },
+  run = <Result>(call: BoxCall<Result>): Promise<Result> => call(Promise.resolve()),
 ): { readonly inbox: BoundInbox; committed(): Promise<void> } {
   const added: AddedRow[] = [];
   const report = new AddReport(telemetry, (row) => wakerOf(row, wakers) !== undefined);
@@ -70,11 +66,14 @@ export function bindInbox(
     // A duplicate stays skipped, however the transaction ends.
     skipped: (row, differs) => report.skipped(row, differs),
   };
+
+  async function add(given: NewInboxMessage, turn: Promise<void>): ReturnType<typeof addToInbox> {
+    const insertInTurn: InsertInbox = (...args) => turn.then(() => insert(...args));
+    return await inOwnContext(() => addToInbox(insertInTurn, notTx(given), adding));
+  }
+
   return {
-    inbox: {
-      add: async (given: NewInboxMessage) =>
-        await inOwnContext(() => addToInbox(insert, notTx(given), adding)),
-    } as BoundInbox,
+    inbox: { add: (given: NewInboxMessage) => run((turn) => add(given, turn)) } as BoundInbox,
     async committed() {
       for (const row of added) report.added(row);
       const due = added.filter(({ failedReason }) => failedReason === null);

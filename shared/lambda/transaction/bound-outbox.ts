@@ -8,10 +8,8 @@ import { tieToMessage } from '../../message/context.ts';
 import type { CancelResult, NewMessage } from '../../message/message.ts';
 import { createOutbox, type FullOutbox, type ProducerOptions } from '../../outbox/producer.ts';
 import { producerFromEnvironment } from '../../outbox/producer-environment.ts';
-import type { Nesting } from '../../transaction/nesting.ts';
-import { BARE } from '../../transaction/savepoints.ts';
-import type { TransactionScope } from '../../transaction/scope.ts';
 import type { EngineConnections } from '../runtime/engine.ts';
+import { type Within, withOwnTurn } from './own-turn.ts';
 
 /** The outbox of a transaction that Relaybox manages. */
 export interface BoundOutbox<Messages extends Catalogue = Catalogue> {
@@ -29,15 +27,12 @@ export interface FullBoundOutbox<Messages extends Catalogue = Catalogue> extends
 
 /** Binds the producer to a transaction. Metrics and the wake wait for `committed`, which never rejects. */
 export function bindOutbox<Tx>(
-  { scope, nesting }: { readonly scope: TransactionScope<Tx>; readonly nesting: Nesting },
+  within: Within<Tx>,
   connections: Pick<EngineConnections<Tx>, 'producer' | 'check'>,
   { telemetry, ...options }: ProducerOptions & { readonly telemetry: Telemetry },
 ): { readonly outbox: FullBoundOutbox; committed(): Promise<void> } {
   const added: Parameters<Telemetry['count']>[] = [];
   const deferred: Telemetry = { logger: telemetry.logger, count: (...count) => added.push(count) };
-  const executor: SqlExecutor = {
-    query: (text, values) => scope.use(({ executor }) => executor.query(text, values).catch(explain)),
-  };
   const inOwnContext = tieToMessage();
   let producer: FullOutbox<SqlExecutor> | undefined;
 
@@ -48,22 +43,33 @@ export function bindOutbox<Tx>(
     throw found instanceof SchemaError ? found : error;
   }
 
-  function run<Result>(use: (outbox: FullOutbox<SqlExecutor>) => Promise<Result>): Promise<Result> {
-    function send(): Promise<Result> {
+  function executorAfter(turn: Promise<void>): SqlExecutor {
+    return {
+      async query(text, values) {
+        await turn;
+        return await within.scope.use(({ executor }) => executor.query(text, values).catch(explain));
+      },
+    };
+  }
+
+  function run<Result>(
+    use: (outbox: FullOutbox<SqlExecutor>, executor: SqlExecutor) => Promise<Result>,
+  ): Promise<Result> {
+    async function start(turn: Promise<void>): Promise<Result> {
       producer ??= createOutbox(connections.producer, {
         ...producerFromEnvironment(),
         ...options,
         telemetry: deferred,
       });
-      return use(producer);
+      return await use(producer, executorAfter(turn));
     }
-    return nesting.run(BARE, { writes: () => true, ours: true, send: () => inOwnContext(send) });
+    return withOwnTurn(within, (turn) => inOwnContext(() => start(turn)));
   }
 
   return {
     outbox: {
-      add: (given: NewMessage) => run((outbox) => outbox.add(executor, notTx(given))),
-      cancel: (id) => run((outbox) => outbox.cancel(executor, notTx(id))),
+      add: (given: NewMessage) => run((outbox, executor) => outbox.add(executor, notTx(given))),
+      cancel: (id) => run((outbox, executor) => outbox.cancel(executor, notTx(id))),
     } as FullBoundOutbox,
     async committed() {
       for (const count of added) telemetry.count(...count);

@@ -1,0 +1,44 @@
+import type { Nesting } from '../../transaction/nesting.ts';
+import { BARE } from '../../transaction/savepoints.ts';
+import type { TransactionScope } from '../../transaction/scope.ts';
+
+/** The transaction that a box is bound to. */
+export interface Within<Tx> {
+  readonly scope: TransactionScope<Tx>;
+  readonly nesting: Nesting;
+}
+
+/** A call of `add` or `cancel`. It must await `turn` before each statement. */
+export type BoxCall<Result> = (turn: Promise<void>) => Promise<Result>;
+
+/**
+ * Starts a call at once, so that it reads its argument before the caller can change it. Its place in the connection's
+ * queue is taken at once too, and held until the call ends. Otherwise a COMMIT or a rollback to a savepoint could
+ * overtake an add that is still validating, or come between its round trips.
+ */
+export function withOwnTurn<Result>(
+  { scope, nesting }: Within<unknown>,
+  call: BoxCall<Result>,
+): Promise<Result> {
+  const turn = Promise.withResolvers<void>();
+  // A call that was refused never awaits its turn.
+  turn.promise.catch(() => undefined);
+  const work = nesting.work(BARE, { writes: () => true, ours: true, send });
+  const result = scope.inTurn(() => work().catch(refuseTurn));
+  const settled = Promise.allSettled([call(turn.promise)]);
+
+  async function send(): Promise<Result> {
+    turn.resolve();
+    const [outcome] = await settled;
+    if (outcome.status === 'rejected') throw outcome.reason;
+    return outcome.value;
+  }
+
+  /** The queue can fail before it gives the turn. The call must end then too. */
+  function refuseTurn(error: unknown): never {
+    turn.reject(error);
+    throw error;
+  }
+
+  return result;
+}
