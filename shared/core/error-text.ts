@@ -15,8 +15,8 @@ const SHORT = 200;
  * The one way to turn an error into a reason for a column, a log or a terminal. Has names, messages, causes and inner
  * errors, but no stack and no secrets. At most 4,000 storable characters. Never throws.
  *
- * The innermost cause leads, as in `cause → wrapper`, because an ORM's wrapper quotes a whole statement. Relaybox's own
- * errors, such as `Rejected`, already state the reason, and read `reason ← cause`.
+ * The thrown error leads, as in `error ← cause`, because programs match on a reason's start. A wrapper that would hide
+ * its cause follows it instead, as in `cause → wrapper`.
  */
 export function errorText(error: unknown, { keepQueryValues = false } = {}): string {
   const text = error == null ? '' : describe(error, 0, keepQueryValues);
@@ -38,19 +38,36 @@ function describe(error: unknown, depth: number, keepValues: boolean): string {
   let text = `a value that cannot be described (${typeof error})`;
   try {
     const masked = (message: string) => (keepValues ? message : withoutQueryValues(message, error));
-    if (!isError(error))
-      return safe(masked(typeof error === 'string' ? error : (JSON.stringify(error) ?? typeof error)));
+    if (!isError(error)) return safe(masked(textOf(error)));
     text = safe(headline(error, masked(String(error.message))));
     if (depth === MAX_DEPTH) return text;
     const errors = inherits(error, 'AggregateError') ? (error as AggregateError).errors : [];
     if (errors.length > 0) text += ` [${inner(errors, depth + 1, keepValues)}]`;
     if (error.cause == null) return text;
     const cause = describe(error.cause, depth + 1, keepValues);
-    if (isOwn(error) && (text.length <= SHORT || text.includes(cause))) return `${text} ← ${cause}`;
+    if (!hidesCause(text) || (isOwn(error) && text.includes(cause))) return `${text} ← ${cause}`;
     return `${storable(cause, CAUSE_LENGTH)} → ${text}`;
   } catch {
     // A thrown value may be a Proxy, or have getters that throw.
     return text;
+  }
+}
+
+/** Drizzle's wrapper says nothing but its statement, which fills a table's column even when it is short. */
+function hidesCause(wrapper: string): boolean {
+  return wrapper.length > SHORT || /^\w+: Failed query: /.test(wrapper);
+}
+
+/** A thrown value that is no `Error`. */
+function textOf(value: unknown): string {
+  if (typeof value === 'string') return value;
+  try {
+    return JSON.stringify(value) ?? typeof value;
+  } catch (error) {
+    // It has a cycle or a BigInt. Only its message is taken: an HTTP client's response also holds the request.
+    const { message } = Object(value);
+    if (typeof message !== 'string' || message === '') throw error;
+    return message;
   }
 }
 

@@ -45,15 +45,32 @@ test.each([
 test('an AggregateError shows its first inner errors and their causes', () => {
   const errors = [new Error('a', { cause: 'b' }), 'c', 'd', 'e'];
   expect(errorText(new AggregateError(errors, 'All failed'))).toBe(
-    'AggregateError: All failed [b → Error: a; c; d; 1 more]',
+    'AggregateError: All failed [Error: a ← b; c; d; 1 more]',
   );
 });
 
-test('the innermost cause leads, and every message stays whole', () => {
+test.each(['the card was declined', 'the card was declined\nAsk for another'])(
+  'a short error leads its cause: %j',
+  (message) => {
+    const error = Object.assign(new Error(message, { cause: new Error('HTTP 402') }), {
+      name: 'CardDeclined',
+    });
+    expect(errorText(error)).toBe(`CardDeclined: ${message} ← Error: HTTP 402`);
+  },
+);
+
+test('a thrown object with a cycle gives its message, and nothing else', () => {
+  const response = { message: 'card declined, password=hunter2', request: { body: '4111' } };
+  Object.assign(response.request, { response });
+  expect(errorText(response)).toBe('card declined, password=***');
+  expect(errorText(response.request)).toBe('a value that cannot be described (object)');
+});
+
+test('a cause leads the statement that wraps it, and every message stays whole', () => {
   const cause = Object.assign(new Error('duplicate key'), { code: '23505' });
   const query = new Error('Failed query: insert into invoices\nparams: 4111', { cause });
   expect(errorText(new Error('Could not bill', { cause: query }))).toBe(
-    'Error: duplicate key (23505) → Error: Failed query: insert into invoices\nparams: *** → Error: Could not bill',
+    'Error: Could not bill ← Error: duplicate key (23505) → Error: Failed query: insert into invoices\nparams: ***',
   );
 });
 
@@ -66,8 +83,10 @@ test.each(['x'.repeat(9_000), 'Cookie: session=hunter2', 'passphrase: "hunter2']
   'a cause that is huge, or masked to its end, does not hide its wrapper (%#)',
   (cause) => {
     const text = errorText(new Error('Could not bill', { cause }));
-    expect(text).toMatch(/ → Error: Could not bill$/);
+    expect(text).toMatch(/^Error: Could not bill ← /);
     expect(text).not.toContain('hunter2');
+    const long = 'select '.repeat(99);
+    expect(errorText(new Error(long, { cause }))).toContain(` → Error: ${long}`);
   },
 );
 

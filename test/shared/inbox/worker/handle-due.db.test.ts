@@ -151,7 +151,7 @@ describe('a handler says what becomes of a failure', () => {
     expect(report).toMatchObject({ claimed: 2, retried: 1, failed: 1 });
     const [row] = await states();
     expect(row).toMatchObject({ state: 3, retry_count: 2 });
-    expect(row?.last_error).toBe('Error: Authorization: *** → Error: at postgres://***@db/app, password=***');
+    expect(row?.last_error).toBe('Error: at postgres://***@db/app, password=*** ← Error: Authorization: ***');
   });
 
   test('an invalid payload is rejected without a transaction and without being quoted', async () => {
