@@ -2,8 +2,10 @@ import { TransactionError } from '../core/errors.ts';
 import { tieToMessage } from '../message/context.ts';
 import type { Transaction } from './transaction.ts';
 
-const JOINED_FAILED =
-  "A call of withTransaction with nested: 'join' threw an error, and its writes cannot be undone alone. Let that error through";
+/** Begins the errors about a joined call, so that a reason can be recognised inside an application's wrapper too. */
+export const JOINED_CALL = "A call of withTransaction with nested: 'join'";
+
+const JOINED_FAILED = `${JOINED_CALL} threw an error, and its writes cannot be undone alone. Let that error through`;
 
 const ignore = () => undefined;
 

@@ -3,6 +3,7 @@ import { errorText } from '../../core/error-text.ts';
 import { Halt } from '../../core/halt.ts';
 import { clampMs } from '../../core/time-limit.ts';
 import { type Subject, traced } from '../../message/trace.ts';
+import { JOINED_CALL } from '../../transaction/scope.ts';
 import { limitsOf, type Transaction } from '../../transaction/transaction.ts';
 import type { FullInboxStore } from '../store/store.ts';
 import { type AttemptFailure, CAUSES, type Cause } from './causes.ts';
@@ -257,7 +258,10 @@ function interruption({ signal, leaseLost }: AttemptOptions<unknown>): AttemptFa
   return { cause: 'shutdown', reason: leaseLost?.aborted ? LEASE_LOST : 'The process is shutting down' };
 }
 
-/** Ignores what the work threw after it was asked to stop, except `Unavailable`, which means that a service hung. */
+/**
+ * Ignores what the work threw after it was asked to stop, with two exceptions. `Unavailable` means that a service hung.
+ * An error about a joined call means that joins may wait for each other, which no longer timeout would end.
+ */
 function whyCut(
   { fullTime, limitMs }: AttemptOptions<unknown>,
   thrown: AttemptFailure | undefined,
@@ -266,6 +270,8 @@ function whyCut(
   const seconds = Math.round(limitMs / 100) / 10;
   if (thrown?.cause === 'service down')
     return { ...thrown, cause: 'service hung', reason: `Timed out after ${seconds} s: ${thrown.reason}` };
+  if (thrown?.reason.includes(JOINED_CALL))
+    return { cause: 'timed out', reason: `Timed out after ${seconds} s: ${thrown.reason}` };
   return {
     cause: 'timed out',
     reason: `Timed out: the handler did not finish within ${seconds} s. Make the handler faster, or raise the function's timeout.`,

@@ -1,12 +1,11 @@
 import type { Deadline } from '../../../core/deadline.ts';
 import { TransactionError } from '../../../core/errors.ts';
 import { clampMs } from '../../../core/time-limit.ts';
-import type { TransactionScope } from '../../../transaction/scope.ts';
+import { JOINED_CALL, type TransactionScope } from '../../../transaction/scope.ts';
 
 type Scope = Pick<TransactionScope<unknown>, 'join' | 'assertOpen' | 'onClose'>;
 
-const NO_TURN =
-  "A call of withTransaction with nested: 'join' was still waiting for its turn at the time limit. Joined calls run one after the other, so one must not wait for a later one";
+const NO_TURN = `${JOINED_CALL} was still waiting for its turn at the time limit. Joined calls run one after the other, so one must not wait for a later one, as it can through a cached promise or a DataLoader. Pass { tx, outbox } to the shared code instead`;
 
 /**
  * The calls that have joined one transaction. They share its connection, so a row lock or a local setting does not keep

@@ -89,9 +89,10 @@ export class OneAtATime implements Gate {
   /** Call it for each join that finds one of this handler's transactions. Throws `TransactionError` to refuse it. */
   admit(scope: Scope): void {
     this.#single = true;
-    // The join may come from any of them.
-    if (this.#running.size > 1)
-      for (const [each, { repeatable }] of this.#running) if (repeatable) this.#undone.set(each, CROWDED);
+    // The join may come from any of them. One alone is not undone: the only other writes that it can hold are those of
+    // attempts that will not run again.
+    const repeatable = [...this.#running].filter(([, attempt]) => attempt.repeatable);
+    if (repeatable.length > 1) for (const [each] of repeatable) this.#undone.set(each, CROWDED);
     if (this.#running.has(scope)) return;
     const refusal = new TransactionError(this.#undone.get(scope) ?? TOO_LATE);
     this.#refusals.add(refusal);

@@ -131,6 +131,53 @@ it("runs no handler with onLeaseLost: 'fail' a second time, and later ones one a
   ]);
 });
 
+it("does not undo the only transaction that is open beside a handler with onLeaseLost: 'fail'", async () => {
+  await ingest(['mail'], 'mail');
+  await ingest(['pay'], 'pay');
+  const [bothOpen, booked] = [meeting(2), Promise.withResolvers<void>()];
+  let calls = 0;
+  async function mail() {
+    await bothOpen();
+    // As behind a limiter, the payment's task runs in this message's context.
+    if (++calls === 1) await write('pay').then(() => booked.resolve());
+    await write('mail');
+  }
+  const pay = { onLeaseLost: 'fail', handle: () => bothOpen().then(() => booked.promise) } as const;
+  expect(await inboxHandler({ mail: { handle: mail }, pay }, { settings })({})).toMatchObject({ handled: 2 });
+  expect(await effects()).toEqual(['mail', 'pay']);
+});
+
+it("still undoes two transactions that may hold each other's writes beside such a handler", async () => {
+  await ingest(['a', 'b'], 'mail');
+  await ingest(['pay'], 'pay');
+  const [allOpen, allJoined] = [meeting(3), meeting(3)];
+  let calls = 0;
+  async function mail({ id }: { id: string }) {
+    calls++;
+    await allOpen();
+    await write(id).finally(allJoined);
+  }
+  const pay = { onLeaseLost: 'fail', handle: () => allOpen().then(allJoined) } as const;
+  await inboxHandler({ mail: { handle: mail }, pay }, { settings })({});
+  expect([calls, await effects()]).toEqual([4, ['a', 'b']]);
+});
+
+it('names the join, and advises no longer timeout, if joined calls wait for each other', async () => {
+  await ingest(['a']);
+  const skip = stopClock();
+  const handler = inboxHandler(type, async () => {
+    const loaded = Promise.withResolvers<unknown>();
+    const calls = [joined(() => loaded.promise), joined(() => 'row').then(loaded.resolve, loaded.reject)];
+    // The handler is asked to stop one second before its limit of 58.5 s.
+    skip(57_600);
+    await Promise.all(calls);
+  });
+  await handler({}, lasting(60_000));
+  const [row] = await db.rows('inbox');
+  expect(row?.last_error).toMatch(/^Timed out after 58.5 s: .*nested: 'join' was still waiting for its turn/);
+  expect(row?.last_error).not.toContain('timeout');
+});
+
 it('starts no attempt while the code of one that was rolled back still runs', async () => {
   const [allOpen, log] = [meeting(4), [] as string[]];
   let calls = 0;
