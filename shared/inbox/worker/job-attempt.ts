@@ -1,3 +1,5 @@
+import { instant } from '../../core/deadline.ts';
+import { defaults } from '../../core/defaults.ts';
 import { commonContext } from '../../message/context.ts';
 import { asSent } from '../../message/envelope/earlier-releases.ts';
 import { senderIdOf } from '../../message/envelope/names.ts';
@@ -19,6 +21,7 @@ import { SkippedKeys } from '../store/skipped-keys.ts';
 import type { ClaimedInboxMessage, Marked } from '../store/store.ts';
 import type { Job } from './jobs.ts';
 import type { HandleSettings } from './options.ts';
+import type { HoldLeases } from './renewal.ts';
 import { aboutAll } from './tally.ts';
 
 /** The types that are now due in the messages' keys. */
@@ -31,7 +34,7 @@ type NextTypes = readonly string[];
 export async function attemptJob<Payload, Tx>(
   job: Job,
   settings: HandleSettings<Payload, Tx>,
-  limits: AttemptOptions<Tx>,
+  { holdLeases, ...limits }: AttemptOptions<Tx> & { readonly holdLeases?: HoldLeases | undefined },
 ): Promise<AttemptEnd<NextTypes>> {
   const first = asSeen(job[0]);
   const seen: Job = [first, ...job.slice(1).map(asSeen)];
@@ -41,13 +44,18 @@ export async function attemptJob<Payload, Tx>(
     messages: seen.map((message) => ({ ...message, id: senderIdOf(message) })),
   });
   const skipped = new SkippedKeys(limits);
+  const began = instant();
+  let reachedMark = false;
   const end = await processSpan(subject, () =>
     transact<Tx, NextTypes>(limits, async ({ begin, ...tools }) => {
+      // This is a rerun after a conflict at the mark or the commit, which a renewal may have caused.
+      if (reachedMark) await holdLeases?.(job, began, limits.limitMs + defaults.leaseMarginSeconds * 1000);
       // Read first, so that an invalid payload costs no transaction.
       const callback = await read(seen, settings);
       const transaction = await begin();
       const logger = withFields(settings.telemetry.logger, aboutAll(seen));
       await callHandler(commonContext(seen), () => callback({ ...tools, transaction, logger }));
+      reachedMark = true;
       skipped.allowIn(transaction);
       return await mark(job, settings, transaction);
     }),

@@ -130,7 +130,7 @@ export class JobRunner<Payload, Tx> {
 
   async #attempt(part: Job): Promise<AttemptEnd<readonly string[]>> {
     const { store, signal, drainMs, isUnavailable, keepQueryValues, onLeaseLost, telemetry } = this.#settings;
-    const { alone, leaseLost, leftMs } = this.#source.claim;
+    const { alone, leaseLost, holdLeases, leftMs } = this.#source.claim;
     const { allowance, watch, durations } = this.#lane;
     const [{ ending, messageType }] = part;
     const atMostOnce = onLeaseLost === 'fail' && !ending;
@@ -144,6 +144,7 @@ export class JobRunner<Payload, Tx> {
       keepQueryValues,
       renewedLeaseMs: this.#settings.keepLeased && this.#settings.leaseMs,
       leaseLost: leaseLost?.(part),
+      holdLeases,
       mayStart: allowance && (() => allowance.start(part)),
       ...time,
     });

@@ -3,7 +3,7 @@ import type { Durations } from './durations.ts';
 import type { Allowance } from './limits/allowance.ts';
 import type { Throttle } from './limits/throttle.ts';
 import type { OutageWatch } from './outage.ts';
-import type { LeaseSignal } from './renewal.ts';
+import type { HoldLeases, LeaseSignal } from './renewal.ts';
 import type { Settler } from './settler.ts';
 import type { Supply } from './supply.ts';
 
@@ -26,4 +26,5 @@ export interface Leased extends ClaimResult {
   readonly outages: number;
   /** Set if their leases are renewed. */
   readonly leaseLost: LeaseSignal | undefined;
+  readonly holdLeases: HoldLeases | undefined;
 }

@@ -10,7 +10,7 @@ import { Allowance } from './limits/allowance.ts';
 import { Throttle } from './limits/throttle.ts';
 import type { HandleSettings } from './options.ts';
 import { OutageWatch } from './outage.ts';
-import type { LeaseSignal } from './renewal.ts';
+import type { HoldLeases, LeaseSignal } from './renewal.ts';
 import type { Run } from './run.ts';
 import { Settler } from './settler.ts';
 import { stillnessFor } from './stillness.ts';
@@ -171,13 +171,17 @@ export class LaneRunner<Payload, Tx> {
   }
 
   /** Runs the claim's messages, except those that would wait too long for a slot. */
-  async #handle(claim: Omit<Leased, 'leftMs' | 'leaseLost'>, lease: Deadline, asked: Instant): Promise<void> {
+  async #handle(
+    claim: Omit<Leased, 'leftMs' | 'leaseLost' | 'holdLeases'>,
+    lease: Deadline,
+    asked: Instant,
+  ): Promise<void> {
     const { keepLeased } = this.#settings;
     const { settler, allowance } = this.#state;
     const surplus = new Set(surplusOf(claim.messages, this.#settings, this.#capacity(lease)));
     const messages = claim.messages.filter((message) => !surplus.has(message));
-    const handle = (leaseLost?: LeaseSignal) => {
-      const leased = { ...claim, messages, leaseLost, leftMs: () => this.#leftMs(lease) };
+    const handle = (leaseLost?: LeaseSignal, holdLeases?: HoldLeases) => {
+      const leased = { ...claim, messages, leaseLost, holdLeases, leftMs: () => this.#leftMs(lease) };
       return new ClaimRunner(this.#settings, this.#run, this.#state, leased).handle();
     };
     this.#lease = lease;

@@ -192,6 +192,29 @@ test('a host renews a short lease while a handler outlasts it', async () => {
   expect(leaseLeft).toBeLessThanOrEqual(6);
 });
 
+test.runIf(engine.name === 'postgres')(
+  'a handler at REPEATABLE READ that outlasts a renewal commits in its second run',
+  async () => {
+    const { settings } = await system({ RELAYBOX_MESSAGE_LEASE_SECONDS: '6' });
+    await db.inbox.ingest([inboxRow({ partitionKey: 'k' })]);
+    const leaseLeft = () => db.inbox.secondsToNextDue({ consumer: '', messageType: 'order.placed' });
+    const leaseEnd = async () => JSON.stringify((await db.rows('inbox'))[0]?.locked_until_utc);
+    const leases: unknown[] = [];
+    const handler = inboxHandler({ messageType: 'order.placed', settings }, async ({ id }, { tx }) => {
+      await tx.query('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ');
+      await db.effects.write(tx, id);
+      leases.push(await leaseLeft());
+      const before = await leaseEnd();
+      // The second run outlasts half a lease, after which a run without renewals would be stopped.
+      if (leases.length > 1) await sleep(4_700);
+      else await eventually(async () => (await leaseEnd()) !== before);
+    });
+    await running(startHandlers({ ...quick, timeoutSeconds: 3_600, handlers: [handler] }));
+    await eventually(() => db.count('inbox', { state: 2 }));
+    expect(leases.map((seconds) => Number(seconds) > 3_000)).toEqual([false, true]);
+  },
+);
+
 test('a host that cannot renew cancels its handler, and the message runs again', async () => {
   const proxy = await tcpProxy(db.url);
   onTestFinished(() => proxy.close());
