@@ -5,6 +5,7 @@
  */
 import { MessageRefused, Rejected } from '../../core/errors.ts';
 import { storable } from '../../core/text.ts';
+import { fieldName, warnOfData } from '../../core/warn-of-data.ts';
 import type { Headers } from '../message.ts';
 import { type Attributes, acceptsName, acceptsValue, type Broker, passesFilters } from './attributes.ts';
 import { parseObject } from './json.ts';
@@ -28,6 +29,7 @@ export function toPlainAttributes(facts: Facts, headers: Headers, broker: Broker
   // A message inherits these two, so they must never be the reason to refuse it.
   const { tracestate, baggage, ...own } = headers;
   checkHeaders(own, broker);
+  if (broker === 'SNS') warnOfFilteredOut(own);
   const attributes: Record<string, string> = { ...own };
   const hidden: Record<string, string | undefined> = { ...facts };
   for (const fact of VISIBLE) {
@@ -63,7 +65,7 @@ function checkHeaders(headers: Headers, broker: Broker): void {
   }
   for (const [name, value] of entries) {
     const field = `headers.${storable(name, 100)}`;
-    // The AWS SDK drops an attribute named __proto__.
+    // The AWS SDK drops an attribute named __proto__ when it receives a message.
     if (!acceptsName(name) || name === '__proto__') {
       const rule =
         'up to 256 of A–Z a–z 0–9 _ - with single dots between them, and no "AWS." or "Amazon." in front';
@@ -83,5 +85,14 @@ function checkHeaders(headers: Headers, broker: Broker): void {
         actual,
       );
     }
+  }
+}
+
+/** Such a header is not refused, because it reaches every subscription that has no filter on attributes. */
+function warnOfFilteredOut(headers: Headers): void {
+  const problem =
+    'has a quote, a backslash, a tab or a line break, so an SNS subscription that filters on attributes does not get the message. Encode the value, or move it into the payload.';
+  for (const [name, value] of Object.entries(headers)) {
+    if (!passesFilters(value)) warnOfData(problem, `The header ${fieldName(name)} ${problem}`);
   }
 }
