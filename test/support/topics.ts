@@ -13,8 +13,8 @@ export function useLocalCredentials(): void {
   });
 }
 
-/** Creates a topic with one subscribed queue. */
-export async function subscribedTopic(sqs: LocalSqs, { fifo = false, raw = false } = {}) {
+/** Creates a topic with one subscribed queue. `filter` is the subscription's policy on attributes, as JSON. */
+export async function subscribedTopic(sqs: LocalSqs, { fifo = false, raw = false, filter = '' } = {}) {
   const sns = new SNSClient({ endpoint: sqs.endpoint });
   const queue = await sqs.createQueue(randomUUID(), { fifo });
   const { TopicArn: topicArn = '' } = await sns.send(
@@ -25,7 +25,7 @@ export async function subscribedTopic(sqs: LocalSqs, { fifo = false, raw = false
       TopicArn: topicArn,
       Protocol: 'sqs',
       Endpoint: queue.arn,
-      Attributes: { RawMessageDelivery: String(raw) },
+      Attributes: { RawMessageDelivery: String(raw), ...(filter && { FilterPolicy: filter }) },
     }),
   );
   sns.destroy();

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
+import { startEventBridge } from '../../../local/stand-ins/eventbridge.ts';
 import { startSqs } from '../../../local/stand-ins/sqs.ts';
 import { Rejected } from '../../../shared/core/errors.ts';
 import { readSettings } from '../../../shared/lambda/settings/environment.ts';
@@ -85,6 +86,23 @@ describe('publishing to a topic', () => {
     },
   );
 
+  test.each([false, true].flatMap((fifo) => [false, true].map((raw) => ({ fifo, raw }))))(
+    'a plain message passes a filter on its header, and arrives unchanged (FIFO: $fifo, raw delivery: $raw)',
+    async (kind) => {
+      const filter = JSON.stringify({ region: ['eu'], 'relaybox-type': ['order.placed'] });
+      const { topicArn, queue } = await subscribedTopic(sqs, { ...kind, filter });
+      const publisher = await publisherOf({ type: 'sns', topicArn, format: 'plain' });
+      const headers = { region: 'eu', baggage: 'note="🙂"' };
+      const wanted = message({ partitionKey: 'the "north" 🙂', correlationId: 'c', headers });
+      await send(publisher, message({ headers: { region: 'us' } }), message(), wanted);
+      expect(await sqs.bodies(queue)).toHaveLength(1);
+      const { replay: _, ...fields } = wanted;
+      expect((await receiveRecords(sqs, queue)).map((record) => readRecord(record))).toEqual([
+        { message: { ...fields, headers: { ...headers, 'relaybox-source': 'shop' } } },
+      ]);
+    },
+  );
+
   test('FIFO drops a repeated send, but not a requeued message', async () => {
     const { topicArn, queue } = await subscribedTopic(sqs, { fifo: true });
     const publisher = await publisherOf({ type: 'sns', topicArn });
@@ -138,6 +156,43 @@ describe('publishing to a topic', () => {
       'published',
     ]);
   });
+});
+
+test('a queue in the plain format gets a header as an attribute, and the other fields as Binary', async () => {
+  const queue = await sqs.createQueue(randomUUID());
+  const sent = message({ correlationId: 'c', headers: { region: 'eu' } });
+  await send(await publisherOf({ type: 'sqs', url: queue.url, format: 'plain' }), sent);
+  const records = await receiveRecords(sqs, queue);
+  expect(records).toMatchObject([
+    {
+      body: sent.payload,
+      messageAttributes: { region: { stringValue: 'eu' }, 'relaybox-metadata': { dataType: 'Binary' } },
+    },
+  ]);
+  expect(records.map((record) => readRecord(record))).toMatchObject([
+    { message: { id: sent.id, correlationId: 'c', headers: { region: 'eu' } } },
+  ]);
+});
+
+test('a bus in the plain format gets the payload as its detail, so a rule matches on its fields', async () => {
+  const bodies: string[] = [];
+  const deliver = async (event: string) => void bodies.push(event);
+  const rule = { bus: 'default', name: 'paid', pattern: { detail: { status: ['paid'] } }, deliver };
+  const bridge = await startEventBridge({ buses: [], rules: [rule] });
+  onTestFinished(() => bridge.stop());
+  const publisher = await publisherOf(
+    { type: 'eventbridge', bus: 'default', format: 'plain' },
+    bridge.endpoint,
+  );
+  const paid = message({ payload: '{ "status": "paid", "n": 9007199254740993 }' });
+  await send(publisher, paid, message());
+  expect(bodies.map((body) => readRecord({ messageId: 'sqs-1', body }))).toMatchObject([
+    { message: { id: paid.id, payload: paid.payload } },
+  ]);
+});
+
+test('an unknown format is refused', async () => {
+  await expect(publisherOf({ ...topic, format: 'raw' })).rejects.toThrow(/format.*plain/);
 });
 
 test.each([

@@ -1,0 +1,80 @@
+import {
+  App,
+  aws_events as events,
+  aws_lambda as lambda,
+  Stack,
+  aws_secretsmanager as secrets,
+  aws_sns as sns,
+  aws_sqs as sqs,
+} from 'aws-cdk-lib';
+import { Template } from 'aws-cdk-lib/assertions';
+import { expect, test } from 'vitest';
+import { Database, Destination, type QueueDestinationOptions, Relaybox } from '../../../infra/index.ts';
+import { inline } from '../../support/infra/inline.ts';
+import { theApp } from '../../support/infra/the-app.ts';
+
+const arn = (service: string, name: string) => `arn:aws:${service}:eu-west-1:123456789012:${name}`;
+
+function variableOf(stack: Stack, name: string): unknown {
+  const functions = Object.values(Template.fromStack(stack).findResources('AWS::Lambda::Function'));
+  return functions.map(({ Properties }) => Properties.Environment?.Variables?.[name]).find(Boolean);
+}
+
+function stackWith(options: Pick<QueueDestinationOptions, 'format'>): Stack {
+  const app = new App({ context: { 'aws:cdk:bundling-stacks': [] } });
+  const stack = new Stack(app, 'Shop', { env: { account: '123456789012', region: 'eu-west-1' } });
+  const secret = secrets.Secret.fromSecretCompleteArn(
+    stack,
+    'Secret',
+    arn('secretsmanager', 'secret:db-AbCdEf'),
+  );
+  const queue = { queueArn: arn('sqs', 'q'), queueUrl: 'https://sqs.eu-west-1.amazonaws.com/123456789012/q' };
+  const relaybox = new Relaybox(stack, 'Relaybox', {
+    source: 'shop',
+    database: Database.fromSecret(secret, {
+      hostname: 'db.example.com',
+      databaseName: 'app',
+    }),
+    destinations: {
+      q: Destination.queue(sqs.Queue.fromQueueAttributes(stack, 'Queue', queue), options),
+      t: Destination.topic(sns.Topic.fromTopicArn(stack, 'Topic', arn('sns', 't')), options),
+      b: Destination.eventBus(
+        events.EventBus.fromEventBusArn(stack, 'Bus', arn('events', 'event-bus/b')),
+        options,
+      ),
+    },
+  });
+  const api = { code: inline, handler: 'index.handler', runtime: lambda.Runtime.NODEJS_24_X };
+  relaybox.grantProduce(new lambda.Function(stack, 'Api', api));
+  return stack;
+}
+
+/** As 0.5.0 wrote them. Its relay refuses any other field. */
+const earlier = {
+  RELAYBOX_DESTINATIONS:
+    '{"q":{"type":"sqs","url":"https://sqs.eu-west-1.amazonaws.com/123456789012/q","fifo":false},"t":{"type":"sns","topicArn":"arn:aws:sns:eu-west-1:123456789012:t","fifo":false},"b":{"type":"eventbridge","bus":"arn:aws:events:eu-west-1:123456789012:event-bus/b"}}',
+  RELAYBOX_DESTINATION_LIMITS: '{"q":{"type":"sqs"},"t":{"type":"sns"},"b":{"type":"eventbridge"}}',
+};
+
+test.each([{}, { format: 'relaybox' } as const])(
+  'the options %j leave the variables as they were',
+  (options) => {
+    const stack = stackWith(options);
+    for (const [name, text] of Object.entries(earlier)) expect(variableOf(stack, name)).toBe(text);
+  },
+);
+
+test('the relay and the producers are told of the plain format', () => {
+  const stack = stackWith({ format: 'plain' });
+  for (const [name, text] of Object.entries(earlier))
+    expect(variableOf(stack, name)).toBe(text.replace(/\}(?!$)/g, ',"format":"plain"}'));
+});
+
+test('an unknown format is refused', () => {
+  expect(() => stackWith({ format: 'Plain' as never })).toThrow(/Shop\/Queue.*format.*plain/s);
+});
+
+test('the ready-made app passes a format on', () => {
+  const stack = theApp({ 'relaybox:destinations': { t: { arn: arn('sns', 't'), format: 'plain' } } });
+  expect(JSON.stringify(variableOf(stack, 'RELAYBOX_DESTINATIONS'))).toContain('\\"format\\":\\"plain\\"');
+});
