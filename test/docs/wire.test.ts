@@ -3,14 +3,18 @@ import { stripTypeScriptTypes } from 'node:module';
 import { expect, it } from 'vitest';
 import { drop, type Mapping, mapRecord } from '../../shared/message/envelope/mapping.ts';
 import { names, UNREADABLE_TYPE } from '../../shared/message/envelope/names.ts';
+import { METADATA_ATTRIBUTE } from '../../shared/message/envelope/plain-attributes.ts';
 import { messageId } from '../../shared/message/id.ts';
 import { parseJson } from '../../shared/message/numbers.ts';
 
 const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 
-it.each([...Object.values(names), UNREADABLE_TYPE])('docs/wire.md explains %s', (name) => {
-  expect(read('docs/wire.md')).toContain(`\`${name}\``);
-});
+it.each([...Object.values(names), METADATA_ATTRIBUTE, UNREADABLE_TYPE])(
+  'docs/wire.md explains %s',
+  (name) => {
+    expect(read('docs/wire.md')).toContain(`\`${name}\``);
+  },
+);
 
 function mappingOfGuide(name: string): Mapping {
   const [code = ''] =
