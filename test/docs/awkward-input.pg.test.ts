@@ -16,7 +16,7 @@ const box = await testRelaybox({
   migrations: `
     CREATE TABLE ledger (payment_id text, cents int);
     CREATE TABLE exported_pages (export_id text, page int);
-    CREATE TABLE old_outbox (id bigint, type text, aggregate_id bigint, payload jsonb)`,
+    CREATE TABLE old_outbox (id bigint, type text, aggregate_id bigint, payload jsonb, sent_at timestamptz)`,
 });
 Object.assign(process.env, {
   RELAYBOX_DATABASE_URL: box.url,

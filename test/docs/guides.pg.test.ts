@@ -19,7 +19,7 @@ const box = await testRelaybox({
     CREATE TABLE audit_log (message_id text, type text);
     CREATE TABLE ledger (payment_id text, cents int);
     CREATE TABLE reservations (order_id text CHECK (order_id <> 'sold-out'));
-    CREATE TABLE old_outbox (id int, type text, aggregate_id text, payload jsonb)`,
+    CREATE TABLE old_outbox (id int, type text, aggregate_id text, payload jsonb, sent_at timestamptz)`,
 });
 const pool = new pg.Pool({ connectionString: box.url }).on('error', () => undefined);
 beforeEach(() => box.reset().then(() => box.query('DELETE FROM orders; DELETE FROM invoices')));
