@@ -3,7 +3,10 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
 
-const main = fileURLToPath(new URL('../../cli/main.ts', import.meta.url));
+const source = fileURLToPath(new URL('../../cli/main.ts', import.meta.url));
+
+/** The command line's bundle, if this run has made one. It starts several times faster than the source. */
+export const cliMain = (): string => process.env['RELAYBOX_TEST_CLI'] ?? source;
 
 export interface CliRun {
   readonly code: number | null;
@@ -18,7 +21,7 @@ export async function cli(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Promise<CliRun> {
-  const child = spawn(process.execPath, [main, ...args], {
+  const child = spawn(process.execPath, [cliMain(), ...args], {
     env: { PATH: process.env['PATH'], NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'], ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   });

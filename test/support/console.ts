@@ -1,8 +1,7 @@
 import { spawn } from 'node:child_process';
 import { type IncomingHttpHeaders, request } from 'node:http';
-import { fileURLToPath } from 'node:url';
+import { cliMain } from './cli.ts';
 
-const main = fileURLToPath(new URL('../../cli/main.ts', import.meta.url));
 
 /** An answer of the console, read to its end. */
 export interface Answer {
@@ -48,7 +47,7 @@ export async function startConsoleProcess(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Promise<ConsoleProcess> {
-  const child = spawn(process.execPath, [main, 'console', '--json', ...args], {
+  const child = spawn(process.execPath, [cliMain(), 'console', '--json', ...args], {
     env: { PATH: process.env['PATH'], NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'], ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   });

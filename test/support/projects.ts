@@ -1,5 +1,5 @@
 /** A test file's name says what it needs, and that decides its project. CONTRIBUTING.md has the table. */
-import { globSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import type { TestProjectInlineConfiguration } from 'vitest/config';
 
 type Project = TestProjectInlineConfiguration;
@@ -57,32 +57,60 @@ const env = {
 /** These limits only end a test that hangs. On a busy machine, a process can stand still for seconds. */
 const patience = { testTimeout: 60_000, hookTimeout: 120_000, expect: { poll: { timeout: 20_000 } } };
 
+/** Node loads the product itself, from its compile cache. Through Vitest, each test file would compile it again. */
+const product = new RegExp(`^${process.cwd().replace(/\W/g, '\\$&')}/(shared|infra|local|cli)/.*\\.ts$`);
+const native = { server: { deps: { external: [product] } } };
+
+/** Vitest can only replace the modules that it loads itself. */
+const replacesModules = (file: string) =>
+  /\bvi\.(mock|doMock|resetModules)\(/.test(readFileSync(file, 'utf8'));
+
 const common = { env, ...patience, setupFiles: ['test/support/quiet.ts'], pool: 'forks' };
 const onPostgres = { ...common, provide: { engine: 'postgres' } } as const;
+const CLI = 'test/support/global-cli.ts';
 const BUNDLES = 'test/support/global-bundles.ts';
 const SERVER = 'test/support/global-postgres.ts';
 
 /** Sorts files into projects. A project's server and bundles are only made if one of its files runs. */
 export function projectsOf(files: readonly string[]): Project[] {
+  const mocking = files.filter(replacesModules);
   const needing = (...wanted: ReturnType<typeof needsOf>[]) =>
-    files.filter((file) => wanted.includes(needsOf(file)));
+    files.filter((file) => wanted.includes(needsOf(file)) && !mocking.includes(file));
   return [
-    { test: { name: 'unit', ...common, include: needing(undefined) } },
-    { test: { name: 'tools', ...common, include: needing('tools') } },
+    { test: { name: 'unit', ...common, ...native, include: needing(undefined) } },
+    { test: { name: 'tools', ...common, ...native, include: needing('tools') } },
     {
       // Loading and warming up the CDK takes longer than most of these files run, so they share their processes.
       test: {
         name: 'cdk',
         env,
         ...patience,
+        ...native,
         include: needing('cdk'),
         globalSetup: [BUNDLES],
         isolate: false,
         unstubEnvs: true,
       },
     },
-    { test: { name: 'postgres', ...onPostgres, include: needing('pg', 'db'), globalSetup: [SERVER] } },
-    { test: { name: 'stack', ...onPostgres, include: needing('stack'), globalSetup: [SERVER, BUNDLES] } },
+    {
+      test: {
+        name: 'postgres',
+        ...onPostgres,
+        ...native,
+        include: needing('pg', 'db'),
+        globalSetup: [SERVER, CLI],
+      },
+    },
+    {
+      test: {
+        name: 'stack',
+        ...onPostgres,
+        ...native,
+        include: needing('stack'),
+        globalSetup: [SERVER, BUNDLES],
+      },
+    },
+    { test: { name: 'mocking', ...onPostgres, include: mocking, globalSetup: [SERVER] } },
   ];
 }
 
