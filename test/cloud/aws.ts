@@ -1,5 +1,7 @@
 import { InvokeCommand, LambdaClient, type LambdaClientConfig } from '@aws-sdk/client-lambda';
 import { SendMessageCommand, SQSClient } from '@aws-sdk/client-sqs';
+import type { SQSRecord } from 'aws-lambda';
+import { receiveRecords } from '../../shared/host/records.ts';
 import { interruption } from './interruption.ts';
 import { keepSecret, redacted } from './secrets.ts';
 import { retried } from './steps.ts';
@@ -90,6 +92,11 @@ export class Aws {
     const MessageAttributes = Object.fromEntries(texts);
     const command = new SendMessageCommand({ QueueUrl, MessageBody, MessageAttributes });
     await this.#sqs.send(command, { abortSignal: duringStep() });
+  }
+
+  /** Receives a batch, and leaves it on the queue. */
+  async receive(url: string): Promise<SQSRecord[]> {
+    return await receiveRecords(this.#sqs, { url, arn: '' }, 1, duringStep());
   }
 
   /** Calls a service that answers in XML. */

@@ -1,3 +1,4 @@
+import { FilteredSubscription } from './filtered/scenario.ts';
 import * as deployments from './scenario/deployments.ts';
 import { BrokenMessages } from './scenario/messages.ts';
 import * as outages from './scenario/outages.ts';
@@ -12,6 +13,7 @@ const SECOND_STACK = { aws: 'it needs a second stack and a route to the database
 export function scenario(trial: Trial): Step[] {
   const { orders, pool } = trial;
   const messages = new BrokenMessages(trial);
+  const filtered = new FilteredSubscription(trial);
   const step = (name: string, run: Step['run'], skip: Step['skip'] = {}): Step => ({ name, run, skip });
   const invoiced = (count: number) => () => orders.place(count).then(() => orders.check());
   const handled = (count: number) => () => orders.place(count).then(() => orders.checkInbox());
@@ -52,6 +54,12 @@ export function scenario(trial: Trial): Step[] {
     step('a blocked migration rolls the deploy back', () => deployments.blocked(trial), NEEDS_DATABASE),
     step('and each order is handled after that too', handled(5), NEEDS_DATABASE),
     tables,
+
+    step('deploy a topic in the plain format, with a filtered subscription', () => filtered.deploy()),
+    step('the filter passes a message with headers, and stops another', () => filtered.announce()),
+    step('a receiver reads that filtered message whole', () => filtered.read(), {
+      emulator: "MiniStack's PublishBatch drops the value of a Binary attribute",
+    }),
 
     step(
       'deploy a stack with a FIFO topic, a bus and two inboxes',

@@ -3,7 +3,7 @@ import type { Finished } from '../programs.ts';
 import { must } from '../steps.ts';
 import type { Trial } from '../trial.ts';
 
-const CHANGE = { afterSuccess: 'delete' };
+export const CHANGE = { afterSuccess: 'delete' };
 
 export async function bootstrap({ aws, deployment }: Trial): Promise<undefined> {
   const account = field(await aws.query('sts', 'GetCallerIdentity'), 'Account');

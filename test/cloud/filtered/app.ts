@@ -1,0 +1,4 @@
+import { App } from 'aws-cdk-lib';
+import { trialWithFilter } from './subscription.ts';
+
+trialWithFilter(new App());
