@@ -60,8 +60,11 @@ export class KeyClaimer {
         return;
       }
       if (nowDue) {
-        // Outdated keys took up the whole look. They are corrected, and there may be work behind them.
-        if (!leased.some((key) => key.unknownHead) && (corrected || nowDue.length === 0)) return;
+        // Outdated keys took up the whole look. They are corrected now, and there may be work behind them.
+        const headWasUnknown = leased.some((key) => key.unknownHead);
+        const firstCorrection = !corrected && nowDue.length > 0;
+        const looksAgain = headWasUnknown || firstCorrection;
+        if (!looksAgain) return;
         corrected = true;
       } else if (leased.length < query.limit) {
         this.#step = Infinity;
