@@ -35,7 +35,7 @@ export interface FollowerQuery
  *   counting an attempt, only to be marked Failed.
  */
 export interface ClaimStatements
-  extends KeyStatements,
+  extends Omit<KeyStatements, 'writeUnderKeys'>,
     LockStatements,
     Pick<FullInboxStore, 'markAvailable'> {
   claimUnkeyed(query: ClaimQuery): Promise<readonly DriverRow[]>;

@@ -14,7 +14,9 @@ export const LOCK_REST_MS = 4_000;
 const OWED_SECONDS = 1;
 
 /** What an engine knows about locks on keys. */
-export interface LockStatements extends Pick<SettleStatements, 'write' | 'writeUnderKeys'> {
+export interface LockStatements extends Pick<SettleStatements, 'write'> {
+  /** `SettleStatements.writeUnderKeys`, within these limits. */
+  writeUnderKeys(keys: readonly KeyLease[], write: Write, limits?: TransactionLimits): Promise<Written>;
   /** Those of the keys that another transaction has locked. It does not wait. */
   lockedKeys(keys: readonly KeyLease[]): Promise<readonly KeyLease[]>;
   /** True if a transaction was undone because it did not get a lock. */
@@ -27,6 +29,11 @@ export function unlessLocked(
   change: Promise<Written>,
 ): Promise<Written | undefined> {
   return change.catch((error: unknown) => (engine.isLockTimeout(error) ? undefined : Promise.reject(error)));
+}
+
+/** Limits of a wait that may last `waitMs`. It still pauses now and then, so that a shutdown can end it. */
+function patientLimits(waitMs: number): TransactionLimits {
+  return { ...keyLimits, lockMs: Math.min(waitMs, settlingLimits.lockMs), statementMs: waitMs };
 }
 
 const nothing: Write = async () => ({ rows: [] });
@@ -57,8 +64,8 @@ export class LockedKeys {
   }
 
   /** `SettleStatements.writeUnderKeys`, in a transaction of its own. */
-  async write(keys: readonly KeyLease[], write: Write): Promise<Written> {
-    const written = await unlessLocked(this.#engine, this.#engine.writeUnderKeys(keys, write));
+  async write(keys: readonly KeyLease[], write: Write, limits = keyLimits): Promise<Written> {
+    const written = await unlessLocked(this.#engine, this.#engine.writeUnderKeys(keys, write, limits));
     if (written) {
       this.#forget(keys);
       return written;
@@ -70,16 +77,22 @@ export class LockedKeys {
 
   /**
    * Gives back keys whose messages are written, and returns the types now due in them. It queues for them at least once,
-   * and again while it `mayWait`. The rest is owed. Never rejects.
+   * and again while it has `leftMs`. The rest is owed. Never rejects.
+   *
+   * A wait that times out loses its place in the queue, so the later waits are long. Each is for a single key: a long
+   * wait that held another key would block that key's requests, and could deadlock with them.
    */
-  async queueToGiveBack(keys: readonly KeyLease[], mayWait: () => boolean): Promise<readonly string[]> {
+  async queueToGiveBack(keys: readonly KeyLease[], leftMs: () => number): Promise<readonly string[]> {
     const nextTypes: string[] = [];
     let left = keys;
     try {
-      do {
-        nextTypes.push(...(await this.write(left, nothing)).nextTypes);
+      nextTypes.push(...(await this.write(keys, nothing)).nextTypes);
+      for (;;) {
         left = left.filter((key) => this.#owes(key));
-      } while (left.length > 0 && mayWait());
+        const waitMs = Math.floor(leftMs());
+        if (left.length === 0 || waitMs <= keyLimits.lockMs) break;
+        nextTypes.push(...(await this.write(left.slice(0, 1), nothing, patientLimits(waitMs))).nextTypes);
+      }
     } catch {
       // The next claim tries again, and reports a database that is still down.
       this.#owe(left);

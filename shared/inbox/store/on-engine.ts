@@ -30,7 +30,7 @@ export interface InboxEngine<Tx>
     LimitStatements,
     LockStatements,
     MarkStatements,
-    SettleStatements,
+    Omit<SettleStatements, 'writeUnderKeys'>,
     SurveyStatements {
   /** The unique index of the .NET package's inbox. `find` returns its name if it exists. */
   readonly legacyIndex: { readonly table: string; readonly columns: string; find(): Promise<unknown> };

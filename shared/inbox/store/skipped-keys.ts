@@ -2,7 +2,7 @@ import { Deadline } from '../../core/deadline.ts';
 import type { SqlExecutor } from '../../core/executor.ts';
 import type { Transaction } from '../../transaction/transaction.ts';
 import type { KeyLease } from './keys.ts';
-import { keyLimits, type LockedKeys } from './locked-keys.ts';
+import type { LockedKeys } from './locked-keys.ts';
 
 /** How long an attempt may last, and the signal for a shutdown. */
 interface Limits {
@@ -53,10 +53,10 @@ export class SkippedKeys {
    * attempt may last, because the next invocation may reach another process, which does not know of these keys.
    */
   async giveBack(): Promise<readonly string[]> {
-    const mayWait = (): boolean => !this.#shutdown.aborted && this.#limit.remainingMs() > keyLimits.lockMs;
+    const leftMs = (): number => (this.#shutdown.aborted ? 0 : this.#limit.remainingMs());
     const nextTypes: string[] = [];
     for (const { keys, owner } of this.#skipped)
-      nextTypes.push(...(await owner.queueToGiveBack(keys, mayWait)));
+      nextTypes.push(...(await owner.queueToGiveBack(keys, leftMs)));
     return nextTypes;
   }
 }

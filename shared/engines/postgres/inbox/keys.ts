@@ -197,8 +197,9 @@ export function changeUnderKeys(
   names: Names,
   keys: readonly KeyLease[],
   write?: Write,
+  limits = keyLimits,
 ): Promise<Written> {
-  return inTransaction(database, keyLimits, async (executor) => {
+  return inTransaction(database, limits, async (executor) => {
     const { rows } = await execute(executor, lockKeys(names, keyValues(keys), 'wait'));
     const locked = new Set(rows.map((row) => keyOf(keyIn(row))));
     return await writeAndRefresh(

@@ -60,7 +60,7 @@ export function postgresInboxStore(
     releasing: (messages) => releasing(names, messages),
     renew: (messages, leaseMs) => renew(database, names, messages, leaseMs),
     write: (write) => write(database),
-    writeUnderKeys: (keys, write) => changeUnderKeys(database, names, keys, write),
+    writeUnderKeys: (keys, write, limits) => changeUnderKeys(database, names, keys, write, limits),
     lockedKeys: (keys) => lockedKeys(database, names, keys),
     isLockTimeout: (error) => sqlState(error) === '55P03',
 

@@ -5,6 +5,7 @@ import { keyLimits } from '../../../inbox/store/locked-keys.ts';
 import type { EngineMark, IfLocked } from '../../../inbox/store/mark.ts';
 import type { Write, Written } from '../../../inbox/store/settle.ts';
 import { inTransaction } from '../../../transaction/in-transaction.ts';
+import type { TransactionLimits } from '../../../transaction/transaction.ts';
 import { digestFrom, digestGiven, digestHex } from '../digest.ts';
 import { retried } from '../driver/connection-errors.ts';
 import type { InboxDatabase } from '../driver/database.ts';
@@ -164,16 +165,22 @@ export async function lockedKeys(
   return keys.filter(among(rows));
 }
 
+interface ChangeOptions {
+  readonly within?: SqlExecutor | undefined;
+  readonly create?: boolean;
+  readonly limits?: TransactionLimits | undefined;
+}
+
 /** All three steps around a write, in the transaction `within`, or in a short new one. */
 export async function changeUnderKeys(
   database: InboxDatabase,
   names: Names,
   keys: readonly KeyLease[],
   write?: Write,
-  { within, create = false }: { readonly within?: SqlExecutor | undefined; readonly create?: boolean } = {},
+  { within, create = false, limits = keyLimits }: ChangeOptions = {},
 ): Promise<Written> {
   const once = (executor: SqlExecutor) => underKeys(executor, names, keys, write, create);
-  return await (within ? once(within) : retried(() => inTransaction(database, keyLimits, once)));
+  return await (within ? once(within) : retried(() => inTransaction(database, limits, once)));
 }
 
 /** All three steps around a write, in an open transaction. */

@@ -62,7 +62,8 @@ export function sqlServerInboxStore<Tx>(
     releasing: (messages) => releasing(names, messages),
     renew: (messages, leaseMs) => renew(source, names, messages, leaseMs),
     write: (write) => write(source),
-    writeUnderKeys: (keys, write) => changeUnderKeys(source, names, distinctKeys(keys), write),
+    writeUnderKeys: (keys, write, limits) =>
+      changeUnderKeys(source, names, distinctKeys(keys), write, { limits }),
     lockedKeys: (keys) => lockedKeys(source, names, keys),
     isLockTimeout: lockConflict,
 
