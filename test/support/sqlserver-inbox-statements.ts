@@ -120,7 +120,7 @@ export async function inboxStatements(names = usualNames): Promise<readonly Sent
       store.commitProcessed?.(await store.begin({ idleMs: 1, lockMs: 1, statementMs: 1 }), batch),
     );
   const skipping = await store.begin({ idleMs: 1, lockMs: 1, statementMs: 1 });
-  new SkippedKeys({ limitMs: 1_000, signal: new AbortController().signal }).allowIn(skipping);
+  new SkippedKeys({ limitMs: 1_000, signal: new AbortController().signal }).allowIn(skipping, [keyed]);
   await run('mark keyed or skip', () => store.markProcessed(skipping, keyed));
   await run('mark ended or skip', () => store.markEnded(skipping, keyed, request));
   await run('mark a batch or skip', async () => store.commitProcessed?.(skipping, [plain, keyed]));

@@ -1,5 +1,14 @@
 import type { AddRowsOptions, NewInboxRow } from './store.ts';
 
+/** What an engine's `add` takes besides its rows. */
+export interface RoutineOptions extends AddRowsOptions {
+  /**
+   * The tokens of a handler's leases. PostgreSQL's routine does without the lock on such a key if the wait
+   * would deadlock. SQL Server's ignores them, because an ordinary login cannot see there who waits for whom.
+   */
+  readonly leases?: readonly string[] | undefined;
+}
+
 /**
  * `InboxStore.add` through an engine's routine `relaybox_inbox_add`.
  *
@@ -8,7 +17,7 @@ import type { AddRowsOptions, NewInboxRow } from './store.ts';
  */
 export async function addThroughRoutine(
   rows: readonly NewInboxRow[],
-  { alsoLock = [], differs }: AddRowsOptions,
+  { alsoLock = [], leases = [], differs }: RoutineOptions,
   storable: (row: NewInboxRow, n: number) => { readonly id: string },
   call: (json: string) => Promise<readonly string[]>,
 ): Promise<boolean[]> {
@@ -18,6 +27,7 @@ export async function addThroughRoutine(
     // A row's own id starts with the time, so never with an f.
     ifDiffers: `f${row.id.slice(1)}`,
     ...(n === 0 && keys.length > 0 && { alsoLock: keys }),
+    ...(n === 0 && leases.length > 0 && { leases }),
   }));
   const returned = new Set(await call(JSON.stringify(sent)));
   for (const [n, row] of rows.entries()) if (returned.has(sent[n]?.ifDiffers ?? '')) differs?.(row);

@@ -1,11 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ConfigurationError } from '../../core/errors.ts';
 import type { DriverRow } from '../../core/values.ts';
+import type { Transaction } from '../../transaction/transaction.ts';
+import type { RoutineOptions } from './add-rows.ts';
 import { Claimer, type ClaimStatements } from './claim.ts';
 import { LockedKeys, type LockStatements } from './locked-keys.ts';
 import { type MarkStatements, marks } from './mark.ts';
 import { markFailed, release, type SettleStatements } from './settle.ts';
-import type { ClaimedInboxMessage, ClaimRequest, FullInboxStore, InboxLane } from './store.ts';
+import { SkippedKeys } from './skipped-keys.ts';
+import type { ClaimedInboxMessage, ClaimRequest, FullInboxStore, InboxLane, NewInboxRow } from './store.ts';
 import { type SurveyStatements, surveyor, withOwnSurvey } from './survey.ts';
 
 /** How an engine stores `Throttled` and `rate`. */
@@ -16,7 +19,6 @@ export interface InboxEngine<Tx>
   extends Pick<
       FullInboxStore<Tx>,
       | 'ingest'
-      | 'add'
       | 'begin'
       | 'receive'
       | 'findRows'
@@ -34,6 +36,11 @@ export interface InboxEngine<Tx>
     SurveyStatements {
   /** The unique index of the .NET package's inbox. `find` returns its name if it exists. */
   readonly legacyIndex: { readonly table: string; readonly columns: string; find(): Promise<unknown> };
+  add(
+    transaction: Transaction<Tx>,
+    rows: readonly NewInboxRow[],
+    options: RoutineOptions,
+  ): Promise<readonly boolean[]>;
   /** Returns the `id` of each message whose lease it extended. */
   renew(messages: readonly ClaimedInboxMessage[], leaseMs: number): Promise<readonly DriverRow[]>;
 }
@@ -79,7 +86,10 @@ export function inboxStore<Tx>(statements: InboxEngine<Tx>): FullInboxStore<Tx> 
     throttle: engine.throttle,
     readStarts: engine.readStarts,
     swapStarts: engine.swapStarts,
-    add: engine.add,
+    add(transaction, rows, options = {}) {
+      const leases = SkippedKeys.of(transaction)?.beforeAdd([...rows, ...(options.alsoLock ?? [])]);
+      return engine.add(transaction, rows, { ...options, leases });
+    },
     begin: engine.begin,
     async renew(messages, leaseMs) {
       const renewed = new Set((await engine.renew(messages, leaseMs)).map((row) => row['id']));

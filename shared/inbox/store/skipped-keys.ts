@@ -1,7 +1,7 @@
 import { Deadline } from '../../core/deadline.ts';
 import type { SqlExecutor } from '../../core/executor.ts';
 import type { Transaction } from '../../transaction/transaction.ts';
-import type { KeyLease } from './keys.ts';
+import { hasKey, type KeyLease, keyOf } from './keys.ts';
 import type { LockedKeys } from './locked-keys.ts';
 
 /** How long an attempt may last, and the signal for a shutdown. */
@@ -20,12 +20,18 @@ const allowed = new WeakMap<SqlExecutor, SkippedKeys>();
  * such a key leased, and the worker gives it back after the commit, when it holds no lock. If the process ends between
  * the two, the key waits for its lease to expire. The next claim reads the head again, so the order holds.
  *
+ * The handler's `inbox.add` may skip the key too. See `beforeAdd`.
+ *
  * Other callers of the store give nothing back, so their marks wait for the key.
  */
 export class SkippedKeys {
   readonly #limit: Deadline;
   readonly #shutdown: AbortSignal;
   #skipped: { readonly keys: readonly KeyLease[]; readonly owner: LockedKeys }[] = [];
+  /** The token of each key that the attempt has leased. */
+  #tokens = new Map<string | undefined, KeyLease['lockToken']>();
+  /** An add of this transaction has locked a key. */
+  #holdsKey = false;
 
   constructor({ limitMs, signal }: Limits) {
     this.#limit = Deadline.in(limitMs);
@@ -37,11 +43,26 @@ export class SkippedKeys {
     return allowed.get(transaction.executor);
   }
 
-  /** Lets the marks of this transaction skip keys. It replaces the attempt's previous transaction, which was undone. */
-  allowIn(transaction: Transaction<unknown>): void {
+  /** Lets this transaction skip the keys that it has `leased`. It replaces the attempt's previous one, which was undone. */
+  allowIn(transaction: Transaction<unknown>, leased: readonly KeyLease[]): void {
     this.#skipped = [];
+    this.#tokens = new Map(leased.filter(hasKey).map((key) => [keyOf(key), key.lockToken]));
+    this.#holdsKey = false;
     // A store of the application's may have left the executor out.
     if (transaction.executor) allowed.set(transaction.executor, this);
+  }
+
+  /**
+   * Call it before an add to these keys. Returns the tokens of the leased ones, whose locks it can do without.
+   *
+   * The first add that locks a key takes all of its keys in sorted order. A later one may find the handler's own key held
+   * by a request that waits for a key of the first. It is safe to go on without that lock: others see the handler's
+   * message as unfinished until the commit, so they neither delete the key nor move it on.
+   */
+  beforeAdd(keys: readonly KeyLease[]): string[] {
+    if (this.#holdsKey) return [...new Set(keys.flatMap((key) => this.#tokens.get(keyOf(key)) ?? []))];
+    this.#holdsKey = keys.some(hasKey);
+    return [];
   }
 
   note(keys: readonly KeyLease[], owner: LockedKeys): void {

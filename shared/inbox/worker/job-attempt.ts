@@ -53,10 +53,10 @@ export async function attemptJob<Payload, Tx>(
       // Read first, so that an invalid payload costs no transaction.
       const callback = await read(seen, settings);
       const transaction = await begin();
+      skipped.allowIn(transaction, job);
       const logger = withFields(settings.telemetry.logger, aboutAll(seen));
       await callHandler(commonContext(seen), () => callback({ ...tools, transaction, logger }));
       reachedMark = true;
-      skipped.allowIn(transaction);
       return await mark(job, settings, transaction);
     }),
   );

@@ -2,6 +2,7 @@ import { Deadline } from '../../../shared/core/deadline.ts';
 import { Rejected, Throttled } from '../../../shared/core/errors.ts';
 import type { NewInboxMessage } from '../../../shared/message/inbox-message.ts';
 import { State } from '../../../shared/message/message.ts';
+import { engine } from '../../support/engine/engine.ts';
 import { daysAgo } from '../../support/engine/values.ts';
 import { claimRequest } from '../../support/inbox-rows.ts';
 import type { Instance } from '../instance.ts';
@@ -92,6 +93,18 @@ export const inboxOperations: readonly Operation[] = [
     touches: ['inbox key a', 'inbox keys a and b'],
     given: [inInbox('credit', 'b', { type: 'credit' })],
     ...invokes('credit', { handle: ({ inbox }) => inbox.add(note('credited', 'a')) }),
+  },
+  {
+    name: 'a handler of key a that adds to key b and then to its own',
+    // On SQL Server it can deadlock with an add to both keys, as the guarantees say.
+    touches: engine.name === 'postgres' ? ['inbox key a', 'inbox keys a and b'] : [],
+    given: [inInbox('step', 'a', { type: 'step' })],
+    ...invokes('step', {
+      async handle({ inbox }) {
+        await inbox.add(note('reserve', 'b'));
+        await inbox.add(note('next step', 'a'));
+      },
+    }),
   },
   {
     name: 'a handler that fails and will retry',

@@ -1,6 +1,6 @@
 /**
  * The application has a row of its own, which its requests and its handlers both write, before or after their adds.
- * Each handler here adds to another key than the requests do, so only a lock that Relaybox adds can close a circle.
+ * Most handlers here add to another key than the requests do, so only a lock that Relaybox adds can close a circle.
  */
 import { Rejected } from '../../../shared/core/errors.ts';
 import type { BoundInbox } from '../../../shared/lambda/transaction/bound-boxes.ts';
@@ -19,11 +19,11 @@ const WRITE = {
   sqlserver: 'UPDATE dbo.Orders SET [Version] = [Version] + 1',
 }[engine.name];
 
-/** Writes the row before or after it adds. */
-function writesRow(order: Order, messages: readonly NewInboxMessage[]): Work {
+/** Writes the row before or after it adds. Each list is one call. */
+function writesRow(order: Order, ...calls: (readonly NewInboxMessage[])[]): Work {
   return async ({ tx, inbox }) => {
     if (order === 'before') await tx.query(WRITE, []);
-    await inbox.add(messages);
+    for (const messages of calls) await inbox.add(messages);
     if (order === 'after') await tx.query(WRITE, []);
   };
 }
@@ -54,6 +54,19 @@ function handler(
   };
 }
 
+/** Its second add locks key a, so it only meets the request that takes the row and the key in the same order. */
+function continuing(order: Order): Operation {
+  const type = `continued ${order}`;
+  return {
+    name: `a handler of key a that writes the shared row ${order} it adds to another key and then to its own`,
+    touches: [`row ${order} an add`],
+    given: [inInbox(type, 'a', { type })],
+    ...invokes(type, {
+      handle: writesRow(order, [note(`mail of ${type}`, type)], [note(`rest of ${type}`, 'a')]),
+    }),
+  };
+}
+
 export const sharedRowOperations: readonly Operation[] = [
   handler('a handler', 'early', 'before', (handle) => ({ handle })),
   handler('a handler', 'late', 'after', (handle) => ({ handle })),
@@ -63,6 +76,8 @@ export const sharedRowOperations: readonly Operation[] = [
     onFailed: (_, tools) => work(tools),
     onFailedKey: 'skip',
   })),
+  continuing('before'),
+  continuing('after'),
   request('before'),
   request('after'),
 ];

@@ -2,9 +2,9 @@ import { MessageRefused } from '../../../core/errors.ts';
 import type { SqlExecutor } from '../../../core/executor.ts';
 import { characters } from '../../../core/text.ts';
 import { createInbox, type Inbox, type InboxOptions } from '../../../inbox/add/add.ts';
-import { addThroughRoutine } from '../../../inbox/store/add-rows.ts';
+import { addThroughRoutine, type RoutineOptions } from '../../../inbox/store/add-rows.ts';
 import { storableRow } from '../../../inbox/store/new-row.ts';
-import type { AddRowsOptions, NewInboxRow } from '../../../inbox/store/store.ts';
+import type { NewInboxRow } from '../../../inbox/store/store.ts';
 import type { Catalogue } from '../../../message/catalogue.ts';
 import { tableNamesOf } from '../../../outbox/producer-environment.ts';
 import { callRoutine, type PostgresProducerTransaction } from '../callers-transaction.ts';
@@ -32,7 +32,7 @@ export async function addRows(
   tx: SqlExecutor,
   names: Names,
   rows: readonly NewInboxRow[],
-  options: AddRowsOptions = {},
+  options: RoutineOptions = {},
 ): Promise<boolean[]> {
   for (const row of rows) refuseWideIdentity(row);
   return await addThroughRoutine(

@@ -20,7 +20,7 @@ import { FAILED, PENDING, PROCESSING } from '../sql.ts';
  * 2. Ingest takes the same locks before it draws sequences, and creates missing keys. So no message is left without its key.
  * 3. Only `advanceKeys` deletes a committed key, under that lock, and only in a READ COMMITTED transaction.
  *
- * The one exception to rule 1 is a worker that has leased the key and cannot get its lock. See `LockedKeys` and
+ * The one exception to rules 1 and 2 is a worker that has leased the key and cannot get its lock. See `LockedKeys` and
  * `SkippedKeys`.
  */
 export const keyIdentity = ['consumer', 'source', 'partition_key'] as const;

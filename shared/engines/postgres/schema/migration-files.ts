@@ -12,6 +12,7 @@ export const migrationFiles = [
   '0010_routine_locks.sql',
   '0011_replay_erase.sql',
   '0012_owners.sql',
+  '0013_own_keys.sql',
 ] as const;
 
 /** The schema version that this build works with. */

@@ -1,6 +1,6 @@
 import { createInbox, type Inbox, type InboxOptions } from '../../../inbox/add/add.ts';
-import { addThroughRoutine } from '../../../inbox/store/add-rows.ts';
-import type { AddRowsOptions, NewInboxRow } from '../../../inbox/store/store.ts';
+import { addThroughRoutine, type RoutineOptions } from '../../../inbox/store/add-rows.ts';
+import type { NewInboxRow } from '../../../inbox/store/store.ts';
 import type { Catalogue } from '../../../message/catalogue.ts';
 import { tableNamesOf } from '../../../outbox/producer-environment.ts';
 import { type Names, sqlServerNames } from '../names.ts';
@@ -29,7 +29,7 @@ export function addRows(
   tx: SqlServerProducerTransaction,
   names: Names,
   rows: readonly NewInboxRow[],
-  options: AddRowsOptions = {},
+  options: RoutineOptions = {},
 ): Promise<boolean[]> {
   return addThroughRoutine(rows, options, toJson, (json) => callRoutine(tx, names, 'inbox.add', json));
 }

@@ -39,9 +39,58 @@ async function request() {
   onTestFinished(() => transaction.destroy());
   return {
     add: async () => void (await db.inbox.add(transaction, [keyed('a9', 'order.paid')])),
+    addAll: (ids: string[]) =>
+      db.inbox.add(
+        transaction,
+        ids.map((id) => keyed(id, 'order.paid')),
+      ),
     commit: () => transaction.commit(),
   };
 }
+
+describe("a handler's add to its own key", () => {
+  const start = (handler: (add: (id: string) => Promise<unknown>) => Promise<unknown>) => {
+    const { inbox } = db.instance();
+    return handlerOf(inbox)(() => undefined, {
+      handler: (_, { transaction }) => handler((id) => inbox.add(transaction, [keyed(id, 'order.paid')])),
+    });
+  };
+
+  beforeEach(async () => void (await db.inbox.ingest([keyed('a1')])));
+
+  test('waits for a request that does not wait for the handler, so that the two take turns', async () => {
+    const { add, commit } = await request();
+    const run = start(async (own) => {
+      await own('b1');
+      await add();
+      await own('a2');
+    });
+    await oneWaits();
+    expect(await committedIn(2)).toEqual([]);
+    await commit();
+    expect(await run).toMatchObject({ handled: 1 });
+  });
+
+  test.runIf(engine.name === 'postgres')(
+    'passes a request that waits for the handler behind another',
+    async () => {
+      const [ahead, holder] = [await request(), await request()];
+      const requests: Promise<void>[] = [];
+      const run = start(async (own) => {
+        await own('b1');
+        requests.push(ahead.addAll(['b2']).then(ahead.commit));
+        await oneWaits();
+        requests.push(holder.addAll(['a3', 'b3']).then(holder.commit));
+        await until(db.waiting, (waiting) => waiting === 2);
+        await own('a2');
+      });
+      expect(await run).toMatchObject({ handled: 1, retried: 0 });
+      await Promise.all(requests);
+      expect(requests).toHaveLength(2);
+      expect((await claimed(db.inbox)).toSorted()).toEqual(['a2', 'b1']);
+    },
+  );
+});
 
 describe('a mark that finds its key locked', () => {
   test.each([
