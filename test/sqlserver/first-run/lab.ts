@@ -8,6 +8,7 @@ import { sqlServerInboxStore } from '../../../shared/engines/sqlserver/inbox/sto
 import { sqlServerNames } from '../../../shared/engines/sqlserver/names.ts';
 import { sqlServerOutboxStore } from '../../../shared/engines/sqlserver/outbox/store.ts';
 import { sqlServerOutbox } from '../../../shared/engines/sqlserver/producer.ts';
+import { SkippedKeys } from '../../../shared/inbox/store/skipped-keys.ts';
 import type { FullInboxStore } from '../../../shared/inbox/store/store.ts';
 import type { FullOutboxStore } from '../../../shared/outbox/store/store.ts';
 import { claim, inboxRow } from '../../../shared/store-suite/inbox/harness.ts';
@@ -202,7 +203,7 @@ export async function relay(outbox: FullOutboxStore): Promise<(string | null)[]>
   return messages.map(({ partitionKey }) => partitionKey);
 }
 
-/** Claims and marks one batch, running `batch` as the handler. Returns the keys of its messages. */
+/** Claims and marks one batch as a worker does, running `batch` as the handler. Returns the keys of its messages. */
 export async function handle(
   inbox: FullInboxStore<SqlServerTransaction>,
   batch?: string,
@@ -210,6 +211,8 @@ export async function handle(
   const { messages } = await claim(inbox, { limit: 10 });
   for (const message of messages) {
     const transaction = await inbox.begin(limits);
+    const skipped = new SkippedKeys({ limitMs: 10_000, signal: new AbortController().signal });
+    skipped.allowIn(transaction, [message]);
     try {
       if (batch) await transaction.tx.request().batch(batch);
       if (!(await inbox.markProcessed(transaction, message)))
@@ -218,6 +221,7 @@ export async function handle(
     } finally {
       await transaction.rollback();
     }
+    await skipped.giveBack();
   }
   return messages.map(({ partitionKey }) => partitionKey);
 }

@@ -125,7 +125,8 @@ export const supportScript: Check = {
 export const serializable: Check = {
   title: 'A handler may raise its isolation level',
   expected: 'A keyed message is marked Processed under SERIALIZABLE.',
-  otherwise: 'Error 650 means that the mark uses READPAST. It must use the `committed` hint.',
+  otherwise:
+    'Error 650 means that the mark uses READPAST at the level of the handler. It must set READ COMMITTED first.',
   async run(lab) {
     await lab.inbox.ingest([...'aa'].map((partitionKey) => inboxRow({ partitionKey })));
     return (

@@ -95,6 +95,12 @@ WHERE NOT EXISTS (${headOf(names, 'k.[KeyDigest]')});`;
 }
 
 /**
+ * Goes before READPAST in a handler's transaction. The handler may have raised its level, where READPAST is error 650, and
+ * UPDLOCK overrides READCOMMITTEDLOCK. A statement with parameters is a procedure call, so the level ends with it.
+ */
+const READ_COMMITTED = '\nSET TRANSACTION ISOLATION LEVEL READ COMMITTED;';
+
+/**
  * All three steps around an `update` of one row. If that changed the row, it returns `next_type`: the type of the next head,
  * if it is due, and `held` unless it skipped the key. It runs once per message, so it uses no table variable: tempdb would
  * create and drop one each time.
@@ -106,7 +112,7 @@ export function underKey(
   update: string,
   ifLocked: IfLocked,
 ): string {
-  return `
+  return `${ifLocked === 'skip' ? READ_COMMITTED : ''}
 DECLARE @key BINARY(32) = ${digestGiven(digest)}, @locked INT, @next NVARCHAR(200);
 SELECT @locked = 1 FROM ${names.keys} AS k ${ifLocked === 'skip' ? reserving : changing} WHERE k.[KeyDigest] = @key;${update};
 IF @@ROWCOUNT = 1
@@ -205,7 +211,9 @@ export async function markUnderKeys(
 ): Promise<Written & EngineMark> {
   if (ifLocked === 'wait')
     return { ...(await underKeys(executor, names, distinctKeys(keys), write)), skipped: [] };
-  const { rows } = await executor.query(findKeys(names, reserving), [JSON.stringify(distinctKeys(keys))]);
+  const { rows } = await executor.query(READ_COMMITTED + findKeys(names, reserving), [
+    JSON.stringify(distinctKeys(keys)),
+  ]);
   const isHeld = among(rows);
   const written = await writeAndRefresh(executor, names, distinctKeys(keys.filter(isHeld)), write);
   return { ...written, skipped: keys.filter((key) => !isHeld(key)) };

@@ -66,6 +66,14 @@ describe('on SQL Server', () => {
     }
   });
 
+  it('a mark that skips a locked key sets its own isolation level, in a call that ends it again', () => {
+    for (const name of ['mark keyed or skip', 'mark ended or skip', 'mark a batch or skip']) {
+      const skipping = sent.filter(({ by, text }) => by === name && text.includes('READPAST'));
+      expect(skipping, name).toHaveLength(1);
+      expect(skipping[0]?.text, name).toMatch(/^\s*SET TRANSACTION ISOLATION LEVEL READ COMMITTED;.*@p1/s);
+    }
+  });
+
   it('the indexes of a key’s head leave skipped Failed rows out', () => {
     const filters = migrations.matchAll(/\(\[KeyDigest\], \[Sequence\]\)[^;]*WHERE (.*) WITH/g);
     expect([...new Set([...filters].map(([, filter]) => filter))]).toEqual([
@@ -122,7 +130,10 @@ describe('on SQL Server', () => {
   });
 
   it('only maintenance sends a SET or a text that pins RDS Proxy', () => {
-    const pinning = sent.filter(({ text }) => /(?:^|;)\s*SET [A-Z]/.test(text) || 2 * text.length > 16_384);
+    // The proxy tracks the isolation level, so that SET pins nothing.
+    const pinning = sent.filter(
+      ({ text }) => /(?:^|;)\s*SET (?!TRANSACTION ISOLATION)[A-Z]/.test(text) || 2 * text.length > 16_384,
+    );
     expect(
       pinning
         .map(({ by }) => by)
