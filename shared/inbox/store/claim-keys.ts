@@ -16,7 +16,7 @@ export interface KeyStatements extends Pick<SettleStatements, 'writeUnderKeys'> 
   leaseKeys(query: ClaimQuery): Promise<{ leased: readonly LeasedKey[]; skipped: readonly KeyLease[] }>;
   /** Waits for a key's lock, and leases the key if it is still due. Returns nothing once `waitMs` have passed. */
   leaseLockedKey(query: ClaimQuery, key: KeyLease, waitMs: number): Promise<readonly LeasedKey[]>;
-  /** Claims the heads of leased keys. A head takes its key's token and expiry, so the two leases are one. */
+  /** Claims the heads of leased keys. It skips a locked head. A head takes its key's token and expiry. */
   claimHeads(query: ClaimQuery, keys: readonly KeyLease[]): Promise<readonly DriverRow[]>;
 }
 
@@ -28,6 +28,9 @@ const MIN_WAIT_MS = 50;
 const REST_FACTOR = 4;
 /** The same after a wait for a key that was no longer due, as when another worker was just claiming it. */
 const REST_IN_VAIN_MS = 1_000;
+
+/** A claim gives up once this many keys at the front have heads that it cannot take. Each costs a lease. */
+const MAX_STUCK_KEYS = 256;
 
 /** Claims the keyed messages of one lane. */
 export class KeyClaimer {
@@ -50,23 +53,27 @@ export class KeyClaimer {
   async claim(request: Request, taken: Taken): Promise<void> {
     const before = taken.rows.length;
     let corrected = false;
+    let stuck = 0;
     for (let rest = taken.rest(request); rest; rest = taken.rest(request)) {
-      const query = { ...rest, limit: Math.min(rest.limit, this.#step) };
-      const { leased, skipped } = await this.#engine.leaseKeys(query);
+      const limit = stuck > 0 ? 2 * stuck + rest.limit : Math.min(rest.limit, this.#step);
+      const { leased, skipped } = await this.#engine.leaseKeys({ ...rest, limit });
       if (skipped.length > 0) this.#skipped = skipped;
-      const nowDue = await this.#claimHeads(query, leased, taken);
+      const nowDue = await this.#claimHeads({ ...rest, limit: Math.min(limit, rest.limit) }, leased, taken);
       if (taken.alone || (nowDue && taken.rows.length > 0)) {
         this.#step = Math.max(1, taken.rows.length - before);
         return;
       }
-      if (nowDue) {
+      if (nowDue?.includes(request.messageType) && leased.length === limit && limit < MAX_STUCK_KEYS) {
+        // A key whose head is locked stays at the front, so the next look reaches past these.
+        stuck = limit;
+      } else if (nowDue) {
         // Outdated keys took up the whole look. They are corrected now, and there may be work behind them.
         const headWasUnknown = leased.some((key) => key.unknownHead);
         const firstCorrection = !corrected && nowDue.length > 0;
         const looksAgain = headWasUnknown || firstCorrection;
         if (!looksAgain) return;
         corrected = true;
-      } else if (leased.length < query.limit) {
+      } else if (leased.length < limit) {
         this.#step = Infinity;
         return;
       } else this.#step *= 2;

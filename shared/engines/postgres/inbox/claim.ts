@@ -82,6 +82,7 @@ WITH due AS MATERIALIZED (
   CROSS JOIN LATERAL (${batched ? headFrom(names, 'g', 'k.head_sequence') : headOf(names, 'g')}) AS h
   WHERE k.lock_token = g.token AND k.locked_until_utc > clock_timestamp() AND h.message_type::text = ${$.messageType}::text
     AND (h.next_attempt_at_utc IS NULL OR h.next_attempt_at_utc <= now()) AND ${claimable('h', $)}
+    AND ${getsLock(names, 'l.ctid = h.tid')}
 ), ${choose($)}, claimed AS (
   UPDATE ${names.inbox} AS i SET ${countAttempt($)}, lock_token = c.token, locked_until_utc = c.leased_until
   FROM chosen AS c WHERE i.ctid = c.tid AND ${claimable('i', $)}
@@ -93,13 +94,14 @@ SELECT * FROM claimed ORDER BY sequence, id`,
 /**
  * Claims the untried messages behind heads that this claim has just leased.
  *
- * The update finds its rows by id, where the other claims use `ctid`. These rows are not locked, so one may get a new
- * `ctid` meanwhile. The update would then skip it, and the rows behind it would pass it.
+ * A row that another session has locked ends its key's run, so that none passes it. So does one that is no longer
+ * pending: an operator may discard a row even under the key's lease.
+ *
+ * The update finds its rows by id, where the other claims use `ctid`. A row may get a new `ctid` between the snapshot
+ * and its lock. The update would then skip it, and the rows behind it would pass it.
  *
  * `i.id = c.id` would be the obvious join. But a plan made while the table was empty may then read the whole index, and
  * the prepared statement keeps that plan. `= ANY (ARRAY[…])` can be neither hashed nor merged, so each row is looked up.
- *
- * The update checks the state again, because an operator may discard a row even under the key's lease.
  */
 const claimBehind = statement({
   parameters: ['ids', 'tokens', 'messageType', 'depth', 'limit', 'maxBytes', 'maxRetries'],
@@ -122,11 +124,15 @@ WITH behind AS (
     ) AS f WINDOW earlier AS (ORDER BY sequence)
   ) AS b
   WHERE b.unbroken AND h.lock_token = g.token AND h.locked_until_utc > clock_timestamp()
-), chosen AS MATERIALIZED (
-  SELECT *, false AS alone, false AS exhausted FROM (
+), fitting AS MATERIALIZED (
+  SELECT *, ${getsLock(names, `l.id = d.id AND l.state = ${PENDING}`)} IS TRUE AS held FROM (
     SELECT *, sum(bytes) OVER (ORDER BY place, sequence) AS bytes_so_far FROM behind
     ORDER BY place, sequence LIMIT ${$.limit}::bigint
   ) AS d WHERE bytes_so_far <= ${$.maxBytes}::bigint
+), chosen AS MATERIALIZED (
+  SELECT *, false AS alone, false AS exhausted FROM (
+    SELECT *, bool_and(held) OVER (PARTITION BY token ORDER BY place) AS all_held FROM fitting
+  ) AS f WHERE all_held
 ), claimed AS (
   UPDATE ${names.inbox} AS i SET ${countAttempt($)}, lock_token = c.token, locked_until_utc = c.leased_until
   FROM chosen AS c WHERE i.id = ANY (ARRAY[c.id]) AND i.state = ${PENDING}
@@ -134,6 +140,11 @@ WITH behind AS (
 )
 SELECT * FROM claimed ORDER BY sequence, id`,
 });
+
+/** True if it gets the lock that an update of the row `l` needs, and otherwise null. A foreign key's lock is no obstacle. */
+function getsLock(names: Names, match: string): string {
+  return `(SELECT true FROM ${names.inbox} AS l WHERE ${match} FOR NO KEY UPDATE SKIP LOCKED)`;
+}
 
 /**
  * The rows of a CTE that locks them, up to the first that ends the claim. The server reads a CTE only as far as it is

@@ -85,6 +85,39 @@ describe('a key that adds keep locked', () => {
   });
 });
 
+describe('a message whose row another session has locked', () => {
+  async function lock(id: string) {
+    const held = await db.hold('inbox', { external_message_id: id });
+    onTestFinished(held.release);
+    return held;
+  }
+
+  it.each([1, 10])('holds up only its own key, in claims of %i', async (batchSize) => {
+    const others = Array.from({ length: 12 }, (_, n) => keyed(`m${n}`, `k${n}`));
+    await db.inbox.ingest([
+      keyed('a1', 'a'),
+      keyed('a2', 'a'),
+      keyed('b1', 'b'),
+      keyed('c1', 'c'),
+      ...others,
+    ]);
+    const locks = [await lock('a1'), await lock('b1'), await lock('c1')];
+    const { handlerOf, write } = handlingOn(db);
+    const run = () => handlerOf(db.instance().inbox)(write, { batchSize, deadline: Deadline.in(60_000) });
+    expect(await run()).toMatchObject({ handled: 12, retried: 0, unavailable: undefined });
+
+    for (const { release } of locks) await release();
+    expect(await run()).toMatchObject({ handled: 4 });
+  });
+
+  it('ends the run of its key in a batch, so that no later message passes it', async () => {
+    await db.inbox.ingest(['a1', 'a2', 'a3', 'a4', 'b1', 'b2', 'b3'].map((id) => keyed(id, id.slice(0, 1))));
+    await lock('a3');
+    const claim = await db.instance().inbox.claim(claimRequest({ perKey: 10 }));
+    expect(idsOf(claim).toSorted()).toEqual(['a1', 'a2', 'b1', 'b2', 'b3']);
+  });
+});
+
 describe('after a kill', () => {
   it.each([1, 2])('each message leases only a few keys, with %i per key', async (perKey) => {
     const KEYS = 30;
