@@ -1,4 +1,4 @@
-/** The doctor's check for sessions that lock a whole table. It never shows a statement's text, which may hold data. */
+/** The doctor's check for sessions that lock a whole table, or a row that a relay waits for. It never shows a statement's text, which may hold data. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Found, problem } from './findings.ts';
 import { duration, oneLine } from './format.ts';
@@ -12,6 +12,7 @@ const DOES: Readonly<Record<string, string>> = {
   holds: 'holds a lock on',
   waits: 'is waiting to lock',
   delays: 'keeps another session waiting to lock',
+  stalls: 'keeps a relay waiting for a row of',
 };
 
 export interface TableLocks {
@@ -43,7 +44,7 @@ function ofSession(rows: readonly Row[]): Found[] {
   );
   return [
     problem(
-      `${who(row)} ${deeds.join(' and ')}. ${howLong(row)} Statements that need a locked table wait, so messages are stuck.`,
+      `${who(row)} ${deeds.join(' and ')}. ${howLong(row)} Statements that need the lock wait, so messages are stuck.`,
       `Find out what it is doing, and let it finish or end it. To end it, run ${row.text('ending')}`,
     ),
   ];

@@ -1,8 +1,10 @@
-import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, assert, expect, it, onTestFinished } from 'vitest';
 import { doctor } from '../../../shared/operations/doctor.ts';
 import { tableLocks } from '../../../shared/operations/table-locks.ts';
+import { outboxRow } from '../../../shared/store-suite/outbox/harness.ts';
 import { engine } from '../../support/engine/engine.ts';
 import type { Sql } from '../../support/engine/test-engine.ts';
+import { until } from '../../support/until.ts';
 
 const db = await engine.createDatabase();
 afterAll(() => db.drop());
@@ -70,6 +72,33 @@ it('reports a lock that only blocks writes, and lets the other checks take their
     found: [{ severity: 'problem' }],
     blockReads: false,
   });
+});
+
+it('names the session whose row a relay waits for, but only while the relay waits', async () => {
+  const row = outboxRow();
+  await db.outbox.add([row]);
+  const lease = await db.outbox.lease({ destination: row.destination, limit: 64, leaseMs: 60_000 });
+  assert(lease);
+  const { messages } = await db.outbox.read(lease, { limit: 1, maxBytes: 10_000 });
+  const holder = await session();
+  await holder.run({
+    postgres: `UPDATE ${db.tables.outbox} SET headers = '{}'`,
+    sqlserver: `UPDATE ${db.tables.outbox} SET [Headers] = N'{}'`,
+  });
+  expect(await db.operations.tableLocks()).toEqual([]);
+
+  const options = { afterSuccess: 'delete', onFailedKey: 'block', leaseMs: 0 } as const;
+  const settled = db.outbox.settle(lease, { published: messages, failed: [], rejected: [] }, options);
+  await until(db.waiting, (waiting) => waiting === 1);
+  const { found, blockReads } = await tableLocks(db.operations);
+  await holder.rollback();
+  await settled;
+  expect(blockReads).toBe(false);
+  expect(found.map(({ what }) => what)).toEqual([
+    expect.stringMatching(
+      new RegExp(`^Session ${holder.id} .* keeps a relay waiting for a row of \\S*outbox`, 'i'),
+    ),
+  ]);
 });
 
 it('reports neither an ordinary writer nor a lock that ends at once', async () => {

@@ -18,7 +18,16 @@ const strong = `(
     AND l.[request_status] IN (N'GRANT', N'WAIT', N'CONVERT')
 )`;
 
-/** A request that still waits blocks writes too, so the session ahead of it is listed as well. */
+/** The sessions that write under a bucket's lease, as a relay does. `@p2` is the table of leases. */
+const settling = `(
+  SELECT l.[request_session_id] FROM sys.dm_tran_locks AS l
+  JOIN sys.objects AS o WITH (NOLOCK) ON o.[object_id] = l.[resource_associated_entity_id]
+  JOIN sys.schemas AS c WITH (NOLOCK) ON c.[schema_id] = o.[schema_id]
+  WHERE l.[resource_type] = N'OBJECT' AND l.[resource_database_id] = DB_ID() AND l.[request_mode] = N'IX'
+    AND (QUOTENAME(c.[name]) + N'.' + QUOTENAME(o.[name])) COLLATE DATABASE_DEFAULT = @p2
+)`;
+
+/** A request that still waits blocks writes too, so the session ahead of it is listed as well. So is one whose row a relay waits for. */
 const blockers = `(
   SELECT k.[session], k.[table], k.[mode], CASE WHEN k.[status] = N'GRANT' THEN N'holds' ELSE N'waits' END AS [does]
   FROM ${strong} AS k
@@ -26,6 +35,10 @@ const blockers = `(
   SELECT r.[blocking_session_id], k.[table], k.[mode], N'delays'
   FROM ${strong} AS k JOIN sys.dm_exec_requests AS r ON r.[session_id] = k.[session]
   WHERE k.[status] <> N'GRANT' AND r.[blocking_session_id] <> 0
+  UNION
+  SELECT r.[blocking_session_id], @p3, N'row', N'stalls' FROM sys.dm_exec_requests AS r
+  WHERE r.[blocking_session_id] <> 0 AND (r.[wait_resource] LIKE N'KEY:%' OR r.[wait_resource] LIKE N'RID:%')
+    AND r.[session_id] IN ${settling} AND r.[blocking_session_id] NOT IN ${settling}
 )`;
 
 /** Needs VIEW SERVER STATE. */
@@ -43,5 +56,5 @@ ORDER BY CASE WHEN b.[does] = N'waits' THEN 1 ELSE 0 END, [seconds] DESC, b.[ses
 
 /** `Operations.tableLocks`. */
 export async function readTableLocks(source: Database, names: Names): Rows {
-  return rowsOf(await source.query(locks, [JSON.stringify(tablesOf(names))]));
+  return rowsOf(await source.query(locks, [JSON.stringify(tablesOf(names)), names.leases, names.outbox]));
 }
