@@ -7,19 +7,36 @@ import { execute } from '../driver/execute.ts';
 import { statement } from '../driver/statement.ts';
 import type { Names } from '../names.ts';
 
-const CHECK_VIOLATION = '23514';
+/** True for the error of a row that fits no partition. */
+export function fitsNoPartition(error: unknown): boolean {
+  return sqlState(error) === '23514';
+}
 
-/** Returns a row if the partition is missing. The catalog has the bounds only as text, where MINVALUE and MAXVALUE have no quotes. */
+/** True if the table `p` has a partition for this time. The catalog has the bounds only as text, where MINVALUE and MAXVALUE have no quotes. */
+function covers(time: string): string {
+  return `EXISTS (
+    SELECT FROM pg_inherits AS i, pg_get_expr((SELECT relpartbound FROM pg_class WHERE oid = i.inhrelid), i.inhrelid) AS bounds
+    WHERE i.inhparent = p.partrelid AND ${time} <@ tstzrange(
+      substring(bounds FROM 'FROM [(]''(.*?)''')::timestamptz, substring(bounds FROM 'TO [(]''(.*?)''')::timestamptz)
+  )`;
+}
+
+/** Returns a row if the current partition is missing. */
 export const missingPartition = statement({
   parameters: ['archive'],
   sql: (_, $) => `
 SELECT 1 AS missing FROM pg_partitioned_table AS p
 WHERE p.partrelid = to_regclass(${$.archive}::text) AND p.partdefid = 0 AND CASE
-  WHEN pg_get_partkeydef(p.partrelid) IN ('RANGE (processed_at_utc)', 'RANGE (created_at_utc)') THEN NOT EXISTS (
-    SELECT FROM pg_inherits AS i, pg_get_expr((SELECT relpartbound FROM pg_class WHERE oid = i.inhrelid), i.inhrelid) AS bounds
-    WHERE i.inhparent = p.partrelid AND now() <@ tstzrange(
-      substring(bounds FROM 'FROM [(]''(.*?)''')::timestamptz, substring(bounds FROM 'TO [(]''(.*?)''')::timestamptz)
-  ) END`,
+  WHEN pg_get_partkeydef(p.partrelid) IN ('RANGE (processed_at_utc)', 'RANGE (created_at_utc)') THEN NOT ${covers('now()')} END`,
+});
+
+/** The ids of the rows whose own partition is missing, although the current one exists. */
+export const withoutPartition = statement({
+  parameters: ['archive', 'ids'],
+  sql: (names, $) => `
+SELECT o.id FROM ${names.outbox} AS o, pg_partitioned_table AS p
+WHERE o.id = ANY (${$.ids}::uuid[]) AND p.partrelid = to_regclass(${$.archive}::text) AND p.partdefid = 0 AND CASE
+  WHEN pg_get_partkeydef(p.partrelid) = 'RANGE (created_at_utc)' THEN ${covers('now()')} AND NOT ${covers('o.created_at_utc')} END`,
 });
 
 export function partitionAdvice({ outboxArchive }: Names): { what: string; todo: string } {
@@ -52,7 +69,7 @@ export function awaitingPartition(store: FullOutboxStore, database: Database, na
       try {
         return await store.settle(lease, settlement, options);
       } catch (error) {
-        if (options.afterSuccess === 'archive' && sqlState(error) === CHECK_VIOLATION) refused = true;
+        if (options.afterSuccess === 'archive' && fitsNoPartition(error)) refused = true;
         throw error;
       }
     },

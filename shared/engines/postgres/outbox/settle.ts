@@ -6,6 +6,7 @@ import { execute } from '../driver/execute.ts';
 import { type Placeholders, type Statement, statement } from '../driver/statement.ts';
 import { bucketOf, type Names } from '../names.ts';
 import { FAILED, oneMore, PENDING, PROCESSED, underOtherPolicy } from '../sql.ts';
+import { fitsNoPartition, withoutPartition } from './archive-partition.ts';
 import type { Floors } from './floors.ts';
 import { blocking, failedKeyed, fence, fenced, LEASE } from './predicates.ts';
 
@@ -18,9 +19,22 @@ export function outboxSettles(database: Database, names: Names, floors: Pick<Flo
     return result;
   }
   return {
-    published(lease, messages, { afterSuccess, leaseMs }) {
+    async published(lease, messages, { afterSuccess, leaseMs }) {
       const values = { ...lease, leaseMs, ids: idsOf(messages) };
-      return settle(published(names, values, afterSuccess, messages.some(mayHaveFollowers)), lease, leaseMs);
+      const unpark = messages.some(mayHaveFollowers);
+      try {
+        return await settle(published(names, values, afterSuccess, unpark), lease, leaseMs);
+      } catch (error) {
+        if (afterSuccess !== 'archive' || !fitsNoPartition(error)) throw error;
+        const { rows } = await execute(
+          database,
+          withoutPartition(names, { ...values, archive: names.outboxArchive }),
+        );
+        if (rows.length === 0) throw error;
+        const kept = rows.map((row) => String(row['id']));
+        const ids = values.ids.filter((id) => !kept.includes(id));
+        return await settle(archivedOrKept(names, { ...values, ids, kept }, unpark), lease, leaseMs);
+      }
     },
 
     failed(lease, failures, { leaseMs, onFailedKey }) {
@@ -85,25 +99,53 @@ SELECT json_build_object('buckets', ARRAY(SELECT bucket FROM mine), 'settled', A
   'ended', ARRAY(SELECT id FROM done WHERE state = ${FAILED}), 'freed', ARRAY(SELECT DISTINCT bucket FROM freed))::text AS result`;
 }
 
+const PROCESS = `state = ${PROCESSED}, parked = false, blocks_key = false, locked_until_utc = NULL, processed_at_utc = clock_timestamp()`;
+
+/** The CTE `name`, which makes a change to the unfinished rows among `ids`. */
+function finishing(name: string, change: string, ids: string, columns = 'id, partition_key'): string {
+  return `${name} AS (
+  ${change}
+  WHERE o.id = ANY (${ids}::uuid[]) AND o.state < ${PROCESSED} AND ${fenced('o')} RETURNING ${columns}, ${PROCESSED} AS state
+)`;
+}
+
+/** Like `finishing`, and moves the rows to the archive. */
+function archiving(names: Names, name: string, ids: string): string {
+  return `${finishing(name, `DELETE FROM ${names.outbox} AS o`, ids, ARCHIVED)}, moved AS (
+  INSERT INTO ${names.outboxArchive} (${ARCHIVED}, state, processed_at_utc)
+  SELECT *, clock_timestamp() FROM ${name} ON CONFLICT DO NOTHING
+)`;
+}
+
 const published = statement({
   parameters: [...SETTLE, 'ids'],
   prepared: true,
   writes: true,
   sql(names, $, afterSuccess: AfterSuccess, unpark: boolean) {
+    if (afterSuccess === 'archive') return settleSql(names, $, unpark, archiving(names, 'done', $.ids));
     const change =
       afterSuccess === 'keep'
-        ? `UPDATE ${names.outbox} AS o SET state = ${PROCESSED}, parked = false, blocks_key = false, locked_until_utc = NULL, processed_at_utc = clock_timestamp()`
+        ? `UPDATE ${names.outbox} AS o SET ${PROCESS}`
         : `DELETE FROM ${names.outbox} AS o`;
-    const done = (columns: string): string => `done AS (
-  ${change}
-  WHERE o.id = ANY (${$.ids}::uuid[]) AND o.state < ${PROCESSED} AND ${fenced('o')} RETURNING ${columns}, ${PROCESSED} AS state
-)`;
-    if (afterSuccess !== 'archive') return settleSql(names, $, unpark, done('id, partition_key'));
-    const archived = `${done(ARCHIVED)}, moved AS (
-  INSERT INTO ${names.outboxArchive} (${ARCHIVED}, state, processed_at_utc)
-  SELECT *, clock_timestamp() FROM done ON CONFLICT DO NOTHING
-)`;
-    return settleSql(names, $, unpark, archived);
+    return settleSql(names, $, unpark, finishing('done', change, $.ids));
+  },
+});
+
+const NOT_ARCHIVED =
+  'Published, but not archived: the archive has no partition for the time when this message was created';
+
+/**
+ * Archives `ids`, and leaves `kept` in the outbox as Processed. It is one statement, because a row that stayed pending
+ * would be sent again after its successors.
+ */
+export const archivedOrKept = statement({
+  parameters: [...SETTLE, 'ids', 'kept'],
+  writes: true,
+  sql(names, $, unpark: boolean) {
+    const keep = `UPDATE ${names.outbox} AS o SET ${PROCESS}, last_error = '${NOT_ARCHIVED}'`;
+    const done = `${archiving(names, 'archived', $.ids)}, ${finishing('kept', keep, $.kept)},
+done AS (SELECT id, partition_key, state FROM archived UNION ALL SELECT * FROM kept)`;
+    return settleSql(names, $, unpark, done);
   },
 });
 

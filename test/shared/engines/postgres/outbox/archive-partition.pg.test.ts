@@ -4,6 +4,7 @@ import { postgresOutbox } from '../../../../../shared/engines/postgres/index.ts'
 import { postgresOperations } from '../../../../../shared/engines/postgres/operations/operations.ts';
 import { postgresOutboxStore } from '../../../../../shared/engines/postgres/outbox/store.ts';
 import { doctor } from '../../../../../shared/operations/doctor.ts';
+import { outboxRow } from '../../../../../shared/store-suite/outbox/harness.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
 
 const { pool, tables, url, drop } = await createMigratedDatabase();
@@ -56,4 +57,24 @@ it('names a missing partition of the archive, and publishes nothing again until 
   expect(await finding()).toMatchObject({ severity: 'ok' });
   await relay();
   expect((await pool.query('SELECT FROM today')).rowCount).toBe(1);
+});
+
+it('keeps a published row whose partition was dropped, and archives the rest of its batch', async () => {
+  await pool.query(`DROP TABLE ${ARCHIVE};
+    CREATE TABLE ${ARCHIVE} (LIKE former INCLUDING DEFAULTS) PARTITION BY RANGE (created_at_utc)`);
+  await partition('last_year', "now() - interval '400 days'", "now() - interval '300 days'");
+  const [old, recent] = [outboxRow(), outboxRow()];
+  await store.add([old, recent]);
+  await pool.query("UPDATE outbox_messages SET created_at_utc = now() - interval '45 days' WHERE id = $1", [
+    old.id,
+  ]);
+  // Without the current partition, every row would be kept, and then lost to retention.
+  await expect(relay()).rejects.toMatchObject({ code: '23514' });
+
+  await partition('recent', "now() - interval '30 days'", "now() + interval '30 days'");
+  await relay();
+  expect((await pool.query('SELECT id FROM recent')).rows).toEqual([{ id: recent.id }]);
+  expect((await pool.query('SELECT id, state, last_error FROM outbox_messages')).rows).toEqual([
+    { id: old.id, state: 2, last_error: expect.stringContaining('not archived') },
+  ]);
 });

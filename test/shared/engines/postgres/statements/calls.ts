@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import pg from 'pg';
 import { assert, vi } from 'vitest';
 import type { PostgresDatabase } from '../../../../../shared/engines/postgres/driver/connections.ts';
+import { execute } from '../../../../../shared/engines/postgres/driver/execute.ts';
 import {
   claimFollowers,
   claimHeads,
@@ -23,8 +24,10 @@ import {
   recordCycle,
 } from '../../../../../shared/engines/postgres/operations/operations.ts';
 import { runnerOn } from '../../../../../shared/engines/postgres/operations/runner.ts';
+import { withoutPartition } from '../../../../../shared/engines/postgres/outbox/archive-partition.ts';
 import { Floors } from '../../../../../shared/engines/postgres/outbox/floors.ts';
 import { outboxReads } from '../../../../../shared/engines/postgres/outbox/read.ts';
+import { archivedOrKept } from '../../../../../shared/engines/postgres/outbox/settle.ts';
 import { postgresOutboxStore } from '../../../../../shared/engines/postgres/outbox/store.ts';
 import { insertRows, postgresProducer } from '../../../../../shared/engines/postgres/producer.ts';
 import { SkippedKeys } from '../../../../../shared/inbox/store/skipped-keys.ts';
@@ -91,6 +94,11 @@ export async function outbox(database: PostgresDatabase, note: Note): Promise<vo
       store.settle(lease, outcome({ published: [message] }), { ...KEEP, afterSuccess }),
     );
   }
+  const some = { ...lease, leaseMs: 1, ids: [id], kept: [], archive: names.outboxArchive };
+  await step('find rows without a partition', () => execute(database, withoutPartition(names, some)));
+  await step('settle published, archive or keep', () =>
+    execute(database, archivedOrKept(names, some, false)),
+  );
   await step('settle published, and unpark', () =>
     store.settle(lease, outcome({ published: [followed] }), KEEP),
   );
@@ -155,7 +163,7 @@ export async function inbox(database: PostgresDatabase, note: Note): Promise<voi
   await step('renew', () => store.renew(claimed, 30_000));
 
   const transaction = await store.begin(limits);
-  new SkippedKeys({ limitMs: 1_000, signal: new AbortController().signal }).allowIn(transaction);
+  new SkippedKeys({ limitMs: 1_000, signal: new AbortController().signal }).allowIn(transaction, claimed);
   for (const message of claimed)
     await step('mark Processed', () => store.markProcessed(transaction, message));
   for (const message of claimed)

@@ -485,6 +485,44 @@ WITH mine AS MATERIALIZED (
 SELECT json_build_object('buckets', ARRAY(SELECT bucket FROM mine), 'settled', ARRAY(SELECT id FROM done),
   'ended', ARRAY(SELECT id FROM done WHERE state = 3), 'freed', ARRAY(SELECT DISTINCT bucket FROM freed))::text AS result;
 
+-- outbox: find rows without a partition
+SELECT o.id FROM "public"."outbox_messages" AS o, pg_partitioned_table AS p
+WHERE o.id = ANY ($2::uuid[]) AND p.partrelid = to_regclass($1::text) AND p.partdefid = 0 AND CASE
+  WHEN pg_get_partkeydef(p.partrelid) = 'RANGE (created_at_utc)' THEN EXISTS (
+    SELECT FROM pg_inherits AS i, pg_get_expr((SELECT relpartbound FROM pg_class WHERE oid = i.inhrelid), i.inhrelid) AS bounds
+    WHERE i.inhparent = p.partrelid AND now() <@ tstzrange(
+      substring(bounds FROM 'FROM [(]''(.*?)''')::timestamptz, substring(bounds FROM 'TO [(]''(.*?)''')::timestamptz)
+  ) AND NOT EXISTS (
+    SELECT FROM pg_inherits AS i, pg_get_expr((SELECT relpartbound FROM pg_class WHERE oid = i.inhrelid), i.inhrelid) AS bounds
+    WHERE i.inhparent = p.partrelid AND o.created_at_utc <@ tstzrange(
+      substring(bounds FROM 'FROM [(]''(.*?)''')::timestamptz, substring(bounds FROM 'TO [(]''(.*?)''')::timestamptz)
+  ) END;
+
+-- outbox: settle published, archive or keep | settings restored before it runs
+WITH mine AS MATERIALIZED (
+  SELECT destination, bucket FROM "public"."outbox_leases"
+  WHERE destination = $1 AND bucket = ANY ($2::int2[]) AND lock_token = $3 AND locked_until_utc > clock_timestamp()
+  ORDER BY bucket FOR UPDATE
+), archived AS (
+  DELETE FROM "public"."outbox_messages" AS o
+  WHERE o.id = ANY ($5::uuid[]) AND o.state < 2 AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = ANY (ARRAY(SELECT bucket FROM mine)) RETURNING id, destination, message_type, payload, headers, correlation_id, created_at_utc, next_attempt_at_utc, retry_count, max_retries, last_error, partition_key, sequence, 2 AS state
+), moved AS (
+  INSERT INTO "public"."outbox_messages_archive" (id, destination, message_type, payload, headers, correlation_id, created_at_utc, next_attempt_at_utc, retry_count, max_retries, last_error, partition_key, sequence, state, processed_at_utc)
+  SELECT *, clock_timestamp() FROM archived ON CONFLICT DO NOTHING
+), kept AS (
+  UPDATE "public"."outbox_messages" AS o SET state = 2, parked = false, blocks_key = false, locked_until_utc = NULL, processed_at_utc = clock_timestamp(), last_error = 'Published, but not archived: the archive has no partition for the time when this message was created'
+  WHERE o.id = ANY ($6::uuid[]) AND o.state < 2 AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = ANY (ARRAY(SELECT bucket FROM mine)) RETURNING id, partition_key, 2 AS state
+),
+done AS (SELECT id, partition_key, state FROM archived UNION ALL SELECT * FROM kept), freed AS (SELECT 0 AS bucket, 0 AS sequence WHERE false), extended AS (
+  UPDATE "public"."outbox_leases" AS l
+  SET locked_until_utc = clock_timestamp() + $4::float8 * interval '1.01 millisecond', lock_token = CASE WHEN $4::float8 > 0 THEN l.lock_token END,
+    floor = least(l.floor, (SELECT min(sequence) FROM freed WHERE freed.bucket = l.bucket))
+  WHERE l.destination = $1 AND l.bucket = ANY (ARRAY(SELECT bucket FROM mine))
+    AND (l.locked_until_utc NOT BETWEEN clock_timestamp() + $4::float8 * interval '1 millisecond' AND clock_timestamp() + $4::float8 * interval '1.01 millisecond' OR l.bucket IN (SELECT bucket FROM freed))
+)
+SELECT json_build_object('buckets', ARRAY(SELECT bucket FROM mine), 'settled', ARRAY(SELECT id FROM done),
+  'ended', ARRAY(SELECT id FROM done WHERE state = 3), 'freed', ARRAY(SELECT DISTINCT bucket FROM freed))::text AS result;
+
 -- outbox: settle published, and unpark | prepared | settings restored before it runs
 WITH mine AS MATERIALIZED (
   SELECT destination, bucket FROM "public"."outbox_leases"
@@ -818,6 +856,7 @@ WITH due AS MATERIALIZED (
   WHERE k.lock_token = g.token AND k.locked_until_utc > clock_timestamp() AND h.message_type::text = $5::text
     AND (h.next_attempt_at_utc IS NULL OR h.next_attempt_at_utc <= now()) AND (h.state = 0 OR (h.state = 1 AND (h.locked_until_utc IS NULL OR h.locked_until_utc <= now())))
     AND (NOT $9::boolean OR (h.state = 0 AND h.lost_leases = 0))
+    AND (SELECT true FROM "public"."inbox_messages" AS l WHERE l.ctid = h.tid FOR NO KEY UPDATE SKIP LOCKED)
 ), chosen AS MATERIALIZED (
   SELECT * FROM (
     SELECT *, bool_or((state = 1 OR lost_leases > 0)) OVER () AS alone,
@@ -993,6 +1032,7 @@ WITH due AS MATERIALIZED (
   WHERE k.lock_token = g.token AND k.locked_until_utc > clock_timestamp() AND h.message_type::text = $5::text
     AND (h.next_attempt_at_utc IS NULL OR h.next_attempt_at_utc <= now()) AND (h.state = 0 OR (h.state = 1 AND (h.locked_until_utc IS NULL OR h.locked_until_utc <= now())))
     AND (NOT $9::boolean OR (h.state = 0 AND h.lost_leases = 0))
+    AND (SELECT true FROM "public"."inbox_messages" AS l WHERE l.ctid = h.tid FOR NO KEY UPDATE SKIP LOCKED)
 ), chosen AS MATERIALIZED (
   SELECT * FROM (
     SELECT *, bool_or((state = 1 OR lost_leases > 0)) OVER () AS alone,
@@ -1035,11 +1075,15 @@ WITH behind AS (
     ) AS f WINDOW earlier AS (ORDER BY sequence)
   ) AS b
   WHERE b.unbroken AND h.lock_token = g.token AND h.locked_until_utc > clock_timestamp()
-), chosen AS MATERIALIZED (
-  SELECT *, false AS alone, false AS exhausted FROM (
+), fitting AS MATERIALIZED (
+  SELECT *, (SELECT true FROM "public"."inbox_messages" AS l WHERE l.id = d.id AND l.state = 0 FOR NO KEY UPDATE SKIP LOCKED) IS TRUE AS held FROM (
     SELECT *, sum(bytes) OVER (ORDER BY place, sequence) AS bytes_so_far FROM behind
     ORDER BY place, sequence LIMIT $5::bigint
   ) AS d WHERE bytes_so_far <= $6::bigint
+), chosen AS MATERIALIZED (
+  SELECT *, false AS alone, false AS exhausted FROM (
+    SELECT *, bool_and(held) OVER (PARTITION BY token ORDER BY place) AS all_held FROM fitting
+  ) AS f WHERE all_held
 ), claimed AS (
   UPDATE "public"."inbox_messages" AS i SET state = 1, max_retries = coalesce($7::int, i.max_retries),
     retry_count = CASE WHEN c.exhausted THEN i.retry_count ELSE least(i.retry_count, 2147483646) + 1 END,
@@ -2176,11 +2220,17 @@ WITH ours AS (
     AND l.relation IN (SELECT to_regclass(t)::oid FROM unnest($1::text[]) AS t)
 ), strong AS (
   SELECT * FROM ours WHERE mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
+), settling AS (
+  SELECT pid FROM ours WHERE relation = to_regclass($2::text) AND mode = 'RowExclusiveLock'
 ), blockers AS (
   SELECT pid, relation, mode, CASE WHEN granted THEN 'holds' ELSE 'waits' END AS does FROM strong
   UNION
   SELECT nullif(ahead, 0), s.relation, s.mode, 'delays' FROM strong AS s, unnest(pg_blocking_pids(s.pid)) AS ahead
   WHERE NOT s.granted AND NOT EXISTS (SELECT FROM strong WHERE coalesce(pid, 0) = ahead AND relation = s.relation)
+  UNION
+  SELECT nullif(ahead, 0), to_regclass($3::text)::oid, 'row', 'stalls' FROM pg_locks AS w, unnest(pg_blocking_pids(w.pid)) AS ahead
+  WHERE NOT w.granted AND w.locktype IN ('transactionid', 'tuple') AND w.pid IN (SELECT pid FROM settling)
+    AND NOT EXISTS (SELECT FROM settling WHERE pid = ahead)
 )
 SELECT b.pid AS session, a.usename AS login, a.application_name AS application, b.does,
   b.relation::regclass::text AS table, b.mode = 'AccessExclusiveLock' AS blocks_reads,
