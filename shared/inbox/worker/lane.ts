@@ -129,6 +129,7 @@ export class LaneRunner<Payload, Tx> {
     const { watch, durations, throttle } = this.#state;
     if (signal.aborted || !this.#run.allowsClaims) return false;
     if (throttle.held || this.#probing || watch.unsaved) return false;
+    if (onLeaseLost === 'fail' && this.#run.seat.shelter.holdsBack) return false;
     // Under `fail`, a message that runs out of time is Failed. So one of unknown duration starts only with the full time.
     const slowestMs = durations.slowestMs ?? (onLeaseLost === 'fail' ? Infinity : 0);
     return this.#run.fits(deadline.remainingMs() - marginMs, slowestMs);
@@ -182,7 +183,8 @@ export class LaneRunner<Payload, Tx> {
     const messages = claim.messages.filter((message) => !surplus.has(message));
     const handle = (leaseLost?: LeaseSignal, holdLeases?: HoldLeases) => {
       const leased = { ...claim, messages, leaseLost, holdLeases, leftMs: () => this.#leftMs(lease) };
-      return new ClaimRunner(this.#settings, this.#run, this.#state, leased).handle();
+      const runner = new ClaimRunner(this.#settings, this.#run, this.#state, leased);
+      return this.#withShelter(leased, () => runner.handle());
     };
     this.#lease = lease;
     this.#probing = claim.probe !== undefined;
@@ -190,6 +192,13 @@ export class LaneRunner<Payload, Tx> {
     settler.release([...surplus]);
     allowance?.forget([...surplus]);
     await (keepLeased ? keepLeased(messages, asked, handle) : handle());
+  }
+
+  #withShelter({ alone, leftMs }: Leased, work: () => Promise<void>): Promise<void> {
+    const { shelter } = this.#run.seat;
+    if (this.#settings.onLeaseLost === 'fail') return shelter.protect(work);
+    // The wait comes out of the handler's time, which must still count as its full time.
+    return alone ? shelter.runSuspect(leftMs() / 20, work) : work();
   }
 
   /** A message that must run alone goes back, so that another worker can take it while the slots here empty. */

@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { EventEmitter, once } from 'node:events';
 import { Deadline, type Instant, instant, since } from '../../core/deadline.ts';
+import { Shelter } from './shelter.ts';
 
 const seats = new AsyncLocalStorage<Seat>();
 
@@ -21,6 +22,7 @@ export class Quiet {
   /** The seats that gave such a message back, in order, each with the message's type. */
   readonly line = new Map<Seat, string>();
   readonly changes = new EventEmitter().setMaxListeners(0);
+  readonly shelter = new Shelter();
   /** Claims that are sent, or whose outcomes are not written yet. */
   claims = 0;
   alone = false;
@@ -43,6 +45,10 @@ export class Seat {
   /** The seat that a host has given this run, or else one with no neighbours. */
   static current(): Seat {
     return seats.getStore() ?? new Seat();
+  }
+
+  get shelter(): Shelter {
+    return this.#quiet.shelter;
   }
 
   /** The type that is to claim next, once no other claim is open. */

@@ -8,8 +8,9 @@ export type Stillness = 'nothing' | 'handler' | 'process';
 
 /**
  * Most leases are lost to a deployment or a crash elsewhere, and a wait for the whole process lasts as long as its longest
- * job. So one lost lease stops only the message's own handler. A second one in a row points at the message itself. And a
- * lease that is lost on the last attempt makes the message Failed, so no other handler's poison may run beside that.
+ * job. So one lost lease stops only the message's own handler, and briefly those in the `Shelter`. A second one in a row
+ * points at the message itself. And a lease that is lost on the last attempt makes the message Failed, so no other
+ * handler's poison may run beside that.
  */
 export function stillnessFor(claim: ClaimResult | undefined, { onLeaseLost }: HandlingPolicy): Stillness {
   const message = claim?.messages[0];
@@ -23,6 +24,7 @@ export function stillnessFor(claim: ClaimResult | undefined, { onLeaseLost }: Ha
 export class Seats {
   readonly #inHandler = new Seat();
   readonly #inProcess = Seat.current();
+  readonly shelter = this.#inProcess.shelter;
 
   get waitingType(): string | undefined {
     return this.#inProcess.waitingType ?? this.#inHandler.waitingType;

@@ -1,0 +1,61 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { startHandlersIn } from '../../../../shared/host/start.ts';
+import { Quiet } from '../../../../shared/inbox/worker/quiet.ts';
+import { Shelter } from '../../../../shared/inbox/worker/shelter.ts';
+import { inboxHandlerFor } from '../../../../shared/lambda/functions/inbox-handler.ts';
+import { hang, stopClock } from '../../../support/clock.ts';
+import { lambdaEngine } from '../../../support/engine/lambda.ts';
+import { receivingFunctions } from '../../../support/engine/receiving.ts';
+import { daysAgo } from '../../../support/engine/values.ts';
+import { inboxRow } from '../../../support/inbox-rows.ts';
+import { until } from '../../../support/until.ts';
+
+const { db, settings } = await receivingFunctions();
+const inboxHandler = inboxHandlerFor(lambdaEngine);
+
+test("a host's handler with onLeaseLost: 'fail' holds no message while one that lost its lease starts", async () => {
+  await db.inbox.ingest([inboxRow({ messageType: 'poison' })]);
+  const lease = { state: 1, lock_token: crypto.randomUUID(), locked_until_utc: daysAgo(-1) };
+  await db.update('inbox', lease, { message_type: 'poison' });
+  await db.inbox.ingest(Array.from({ length: 6 }, () => inboxRow({ messageType: 'pay' })));
+  const quiet = new Quiet();
+  let payments = 0;
+  let atRisk: number | undefined;
+  const pay = inboxHandler(
+    { messageType: 'pay', onLeaseLost: 'fail', parallelism: 1, settings },
+    async () => {
+      if (++payments > 1) return;
+      await db.update('inbox', { locked_until_utc: daysAgo(1) }, { message_type: 'poison' });
+      await until(() => quiet.shelter.holdsBack || atRisk !== undefined, Boolean);
+    },
+  );
+  const poison = inboxHandler({ messageType: 'poison', settings }, async () => {
+    atRisk = await db.count('inbox', { message_type: 'pay', state: 1 });
+  });
+  const host = await startHandlersIn(quiet, {
+    handlers: { pay, poison },
+    pollSeconds: 0.05,
+    timeoutSeconds: 100,
+  });
+  onTestFinished(() => host.stop());
+  await until(
+    () => db.count('inbox', { state: 2 }),
+    (processed) => processed === 7,
+  );
+  expect(atRisk).toBe(0);
+});
+
+test('neither side waits for a long job of the other', async () => {
+  const [skip, shelter] = [stopClock(), new Shelter()];
+  const started = Promise.withResolvers<void>();
+  void shelter.protect(hang);
+  void shelter.runSuspect(3_000, () => {
+    started.resolve();
+    return hang();
+  });
+  skip(3_000);
+  await started.promise;
+  expect(shelter.holdsBack).toBe(true);
+  skip(7_000);
+  expect(shelter.holdsBack).toBe(false);
+});
