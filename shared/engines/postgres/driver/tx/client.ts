@@ -5,6 +5,7 @@ import { CLIENTS, type Clients, clientsFrom } from '../../../../transaction/clie
 import type { Nesting } from '../../../../transaction/nesting.ts';
 import { BARE, type Sender } from '../../../../transaction/savepoints.ts';
 import type { TransactionScope } from '../../../../transaction/scope.ts';
+import { takeValues } from '../../../../transaction/values.ts';
 import { isSubmittable, type Submittable } from './cursor.ts';
 import { TxRoute } from './route.ts';
 
@@ -99,8 +100,18 @@ function configOf(first: unknown, rest: readonly unknown[]): pg.QueryConfig & { 
   const config = { ...given };
   for (const field of FIELDS) config[field] ??= given[field];
   if (Array.isArray(rest[0])) config.values = rest[0];
+  if (Array.isArray(config.values)) config.values = takeValues(config.values, asJson);
   config.callback = rest.find((argument) => typeof argument === 'function') ?? config.callback;
   return config;
+}
+
+/** The text that `pg` would send for an object. One that converts itself, or has no JSON, is left to `pg`. */
+function asJson(value: object): unknown {
+  try {
+    return 'toPostgres' in value ? value : (JSON.stringify(value) ?? value);
+  } catch {
+    return value;
+  }
 }
 
 async function refuseToClose(): Promise<never> {

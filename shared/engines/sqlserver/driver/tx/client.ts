@@ -4,6 +4,7 @@ import { CLIENTS, type Clients, clientsFrom } from '../../../../transaction/clie
 import { type Control, controlRefused, Nesting } from '../../../../transaction/nesting.ts';
 import { BARE, type Sender } from '../../../../transaction/savepoints.ts';
 import type { TransactionScope } from '../../../../transaction/scope.ts';
+import { takeValues } from '../../../../transaction/values.ts';
 import type { SqlServerTransaction } from '../transaction.ts';
 import { batchOf, controlOf } from './control.ts';
 
@@ -63,7 +64,8 @@ export function transactionClient(scope: TransactionScope<SqlServerTx>): {
         );
         return client;
       };
-    const query: SqlServerTx['query'] = (text, values = []) => {
+    const query: SqlServerTx['query'] = (text, given = []) => {
+      const values = Array.isArray(given) ? takeValues(given) : given;
       const found = controlOf(text);
       if (!found) return run(text, () => scope.use(({ tx }) => tx.query(text, values)));
       return found.alone ? nest(found.control) : Promise.reject(controlRefused(found.control));
