@@ -1,4 +1,4 @@
-import type { Context } from 'aws-lambda';
+import type { Context, SQSEvent } from 'aws-lambda';
 import * as v from 'valibot';
 import { Deadline } from '../core/deadline.ts';
 import { errorText } from '../core/error-text.ts';
@@ -17,6 +17,7 @@ import { catalogue } from '../message/schema.ts';
 import { runRelay } from '../outbox/relay.ts';
 import { relayDefaults } from '../outbox/relay-options.ts';
 import type { Publisher } from '../publish/publisher.ts';
+import { takeValues } from '../transaction/values.ts';
 import { createDatabase, type Migration, type TestDatabase } from './database.ts';
 import { sqsEvent, testMessage } from './events.ts';
 import { Functions, type LambdaFunction, type LogLine, type Route, type Target } from './functions.ts';
@@ -112,7 +113,7 @@ export class TestRelaybox<Messages extends Catalogue = Catalogue> {
 
   /** Runs SQL on the test database, and returns the rows. */
   async query<Row = Record<string, unknown>>(text: string, values?: unknown[]): Promise<Row[]> {
-    return (await this.#database.query(text, values)) as Row[];
+    return (await this.#database.query(text, values && takeValues(values))) as Row[];
   }
 
   /** Delivers one message to a handler or consumer, and invokes it. A handler's error is returned, not thrown. */
@@ -122,6 +123,9 @@ export class TestRelaybox<Messages extends Catalogue = Catalogue> {
     payload: PayloadInput<Messages, Type>,
     options: DeliverOptions = {},
   ): Promise<Delivery & { readonly added: AddedMessage<Messages>[] }> {
+    // Serialised before the first wait, because the caller may change the payload meanwhile.
+    const message = testMessage({ ...options, messageType, payload });
+    const event = sqsEvent(message);
     const target = await this.#functions.target(toRoute(handler));
     if (!allows(target.messageTypes, messageType)) {
       throw new ConfigurationError(
@@ -129,7 +133,7 @@ export class TestRelaybox<Messages extends Catalogue = Catalogue> {
       );
     }
     const before = new Set((await this.added()).map(({ id }) => id));
-    const outcome = await this.#send(target, testMessage({ ...options, messageType, payload }));
+    const outcome = await this.#send(target, message, event);
     await this.#run(target);
     return { ...(await outcome()), added: (await this.added()).filter(({ id }) => !before.has(id)) };
   }
@@ -177,7 +181,7 @@ export class TestRelaybox<Messages extends Catalogue = Catalogue> {
           takers.map(({ target }) => target),
           message,
         );
-        for (const { target } of takers) await this.#send(target, message);
+        for (const { target } of takers) await this.#send(target, message, sqsEvent(message));
       }
       busy = published.length > 0;
       for (const { target } of routes) busy = (await this.#run(target)) || busy;
@@ -208,16 +212,16 @@ export class TestRelaybox<Messages extends Catalogue = Catalogue> {
   }
 
   /** Puts a message in the target's queue or inbox. Returns a way to ask what became of it. */
-  async #send(target: Target, message: Message): Promise<() => Promise<Delivery>> {
+  async #send(target: Target, message: Message, event: SQSEvent): Promise<() => Promise<Delivery>> {
     if (target.kind === 'sqsConsumer') {
-      const sent = this.#queues.send(target, message);
+      const sent = this.#queues.send(target, message, event);
       return async () => sent.delivery;
     }
     const { consumer } = target;
     const find = () => this.#tables.delivery(consumer, message);
     const known = await find();
     if (known) return async () => ({ ...known, outcome: 'duplicate' });
-    await ingest(sqsEvent(message).Records, { store: this.#stores.inbox, consumer, source: message.source });
+    await ingest(event.Records, { store: this.#stores.inbox, consumer, source: message.source });
     const stored = await find();
     if (!stored)
       throw new ConfigurationError(

@@ -1,5 +1,5 @@
+import type { SQSEvent } from 'aws-lambda';
 import type { Message } from '../message/message.ts';
-import { sqsEvent } from './events.ts';
 import type { Target } from './functions.ts';
 import type { Delivery } from './tables.ts';
 
@@ -8,6 +8,7 @@ const MAX_RECEIVE_COUNT = 5;
 
 interface Entry {
   readonly target: Target;
+  readonly event: SQSEvent;
   message: Message;
   hiddenSeconds: number;
   delivery: Delivery;
@@ -19,7 +20,7 @@ export class Queues {
   readonly #entries = new Set<Entry>();
 
   /** The result's `delivery` follows the message. */
-  send(target: Target, message: Message): { readonly delivery: Delivery } {
+  send(target: Target, message: Message, event: SQSEvent): { readonly delivery: Delivery } {
     const { id, messageType, payload } = message;
     const delivery: Delivery = {
       id,
@@ -29,7 +30,7 @@ export class Queues {
       reason: undefined,
       stack: undefined,
     };
-    const entry = { target, message, hiddenSeconds: 0, delivery };
+    const entry = { target, event, message, hiddenSeconds: 0, delivery };
     this.#entries.add(entry);
     return entry;
   }
@@ -56,7 +57,9 @@ export class Queues {
   async #receive(entry: Entry): Promise<void> {
     const { message } = entry;
     entry.hiddenSeconds = VISIBILITY_SECONDS;
-    const { counted, logs, delaySeconds, response } = await entry.target.invoke(sqsEvent(message));
+    const event = structuredClone(entry.event);
+    for (const { attributes } of event.Records) attributes.ApproximateReceiveCount = String(message.attempt);
+    const { counted, logs, delaySeconds, response } = await entry.target.invoke(event);
     const last = logs.findLast(({ level }) => level === 'warn' || level === 'error');
     if (Object(response).batchItemFailures?.length > 0) {
       const outcome = message.attempt < MAX_RECEIVE_COUNT ? 'retrying' : 'failed';

@@ -221,3 +221,14 @@ test('a batch handler gets what is due together, within its rate', async () => {
   await box.runUntilIdle({ handlers: [handler] });
   expect(batches).toEqual([[1], [2], [3], [4, 5, 6]]);
 });
+
+test.each([
+  ['a handler', inboxHandler({ messages, messageType: 'placed' }, note)],
+  ['a consumer', sqsConsumer({ messages, consumer: 'late', source: 'test' }, note)],
+])('deliver gives %s the payload as it is at the call', async (_, handler) => {
+  const payload = { n: '1' };
+  const delivered = box.deliver(handler, 'placed', payload);
+  payload.n = '2';
+  await delivered;
+  expect(await effects()).toEqual([1]);
+});
