@@ -7,7 +7,7 @@ import { bundle } from './bundles.ts';
 import { CustomDestination, type Destinations, destinationsJson } from './destination.ts';
 import { relayPlacement } from './relay-placement.ts';
 import { defaultTimeout } from './sleep.ts';
-import { Sweep } from './sweep.ts';
+import { Sweep, sweepSeconds } from './sweep.ts';
 import { type WakeOptions, WakeQueue } from './wake-queue.ts';
 import { createFunction, type FunctionSize, type UserCode, worker } from './worker.ts';
 
@@ -60,7 +60,7 @@ export class Relay extends RelayMembers {
         ...each.settings(),
       })),
       RELAYBOX_MODE: props.mode,
-      RELAYBOX_SWEEP_SECONDS: interval.toSeconds(),
+      RELAYBOX_SWEEP_SECONDS: sweepSeconds(interval),
       RELAYBOX_BATCH_SIZE: props.batchSize,
       RELAYBOX_PARALLELISM: props.parallelism,
       RELAYBOX_LEASE_SECONDS: props.lease?.toSeconds(),

@@ -40,9 +40,9 @@ describe('a hand-built Monitoring', () => {
 
 it('functions that are scheduled less than once a year can read their settings', () => {
   const interval = Duration.days(3650);
-  const relaybox = relayboxIn(part(), { maintenance: { interval } });
+  const relaybox = relayboxIn(part(), { maintenance: { interval }, relay: { sweepInterval: interval } });
   const handler = relaybox.addHandler('Rare', { messageType: 'a', code, sweepInterval: interval });
-  for (const { function: fn } of [relaybox.maintain, handler]) {
+  for (const { function: fn } of [relaybox.maintain, relaybox.relay, handler]) {
     const sweepSeconds = String(variablesOf(fn)['RELAYBOX_SWEEP_SECONDS']);
     const env = {
       RELAYBOX_DATABASE_URL: 'postgres://app@127.0.0.1/app',
