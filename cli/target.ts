@@ -11,6 +11,8 @@ import {
   RequestRefused,
   recordsAuthor,
 } from '../shared/operations/requests.ts';
+import type { LaneName } from '../shared/operations/responses.ts';
+import { servicesOf } from '../shared/operations/status.ts';
 import { FunctionFailed, withCode } from './errors.ts';
 import { certificateOption, type TargetOptions, whoAmI } from './options.ts';
 import { remark } from './output.ts';
@@ -30,6 +32,8 @@ export type { RequestFor as Request };
 export interface Target {
   /** The schema that the options name, or that the search has found. A function uses its own. */
   readonly schema?: string | undefined;
+  /** The deployments that serve these lanes. Only a database has it, because a function's name says whose it is. */
+  services?(lanes: readonly LaneName[]): Promise<string[]>;
   ask<Command extends Name>(request: RequestFor<Command>): Promise<Responses[Command]>;
 }
 
@@ -40,9 +44,9 @@ export async function withTargetOf<T>(
   search?: Search,
 ): Promise<T> {
   const warned = new Set<string>();
-  const through = (send: (request: unknown) => Promise<unknown>, schema?: string) =>
+  const through = (send: (request: unknown) => Promise<unknown>, known: Omit<Target, 'ask'> = {}) =>
     work({
-      schema,
+      ...known,
       async ask<Command extends Name>(request: RequestFor<Command>) {
         if (isReadOnly(options)) refuseChange(request);
         const signed = recordsAuthor(request.command) ? { by: options.by ?? whoAmI(), ...request } : request;
@@ -67,15 +71,20 @@ export async function withTargetOf<T>(
     // Without --schema, the search has already named the others.
     let noted = options.schema === undefined ? Promise.resolve() : undefined;
     const noteOthers = () => (noted ??= noteOtherSchemas(database));
-    return through(async (request) => {
-      const answer = await operate(database.operations, request, { logger }).catch(async (error: unknown) => {
-        if (withCode(error) instanceof SchemaError) await noteOthers();
-        throw error;
-      });
-      if (faultsSchema(answer)) completeAdvice(found);
-      if (faultsSchema(answer) || seemsComplete(answer)) await noteOthers();
-      return answer;
-    }, found);
+    return through(
+      async (request) => {
+        const answer = await operate(database.operations, request, { logger }).catch(
+          async (error: unknown) => {
+            if (withCode(error) instanceof SchemaError) await noteOthers();
+            throw error;
+          },
+        );
+        if (faultsSchema(answer)) completeAdvice(found);
+        if (faultsSchema(answer) || seemsComplete(answer)) await noteOthers();
+        return answer;
+      },
+      { schema: found, services: (lanes) => servicesOf(database.operations, lanes) },
+    );
   };
   return await withDatabase({ ...options, ...defined({ schema: found }) }, direct).catch((error: unknown) => {
     if (error instanceof SchemaError) completeAdvice(found);

@@ -1,5 +1,4 @@
 import { SchemaError } from '../../shared/core/errors.ts';
-import type { LaneStatus } from '../../shared/operations/responses.ts';
 import type { Cli } from '../command.ts';
 import { placeOf, serviceOf } from '../console/about.ts';
 import { openBrowser } from '../console/browser.ts';
@@ -43,7 +42,8 @@ async function run(target: Target, options: ConsoleOptions): Promise<undefined> 
   });
   // The first Ctrl-C waits for requests in progress. A second one ends the process at once.
   const stopped = new Promise((resolve) => process.once('SIGINT', resolve).once('SIGTERM', resolve));
-  const about = aboutOf(options, target, status?.lanes ?? []);
+  const lanes = status?.lanes.map(({ lane }) => lane) ?? [];
+  const about = aboutOf(options, target, (await target.services?.(lanes)) ?? []);
   const { url, idle, end } = await startConsole(target, about, { port, idleSeconds });
   print({ answer: { url }, text: url }, options);
   if (!json) remark('The link works only once. Press Ctrl-C to stop the console.');
@@ -52,9 +52,9 @@ async function run(target: Target, options: ConsoleOptions): Promise<undefined> 
   await end();
 }
 
-function aboutOf(options: ConsoleOptions, { schema }: Target, lanes: readonly LaneStatus[]): About {
+function aboutOf(options: ConsoleOptions, { schema }: Target, services: readonly string[]): About {
   const { by = whoAmI(), traceUrl = X_RAY, url = '' } = options;
-  const common = { by, traceUrl, readOnly: isReadOnly(options), service: serviceOf(lanes) };
+  const common = { by, traceUrl, readOnly: isReadOnly(options), service: serviceOf(services) };
   if (!useFunction(options)) return { ...common, ...placeOf(url, schema), kind: 'database' };
   const where = `function ${options.function}`;
   return { ...common, where, place: where, kind: 'function' };

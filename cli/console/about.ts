@@ -3,12 +3,10 @@ import { isIP } from 'node:net';
 import { unescape as decode } from 'node:querystring';
 import { withoutSecrets } from '../../shared/core/secrets.ts';
 import { oneLine } from '../../shared/operations/format.ts';
-import type { LaneStatus } from '../../shared/operations/responses.ts';
 import type { About } from './server.ts';
 
-export function serviceOf(lanes: readonly LaneStatus[]): string | null {
-  const names = new Set(lanes.flatMap(({ servedBy }) => servedBy ?? []));
-  return oneLine([...names].sort().join(', '), 200) || null;
+export function serviceOf(names: readonly string[]): string | null {
+  return oneLine(names.join(', '), 200) || null;
 }
 
 export function placeOf(url: string, schema: string | undefined): Pick<About, 'where' | 'place'> {

@@ -60,6 +60,14 @@ export async function statusOf(
   return statuses;
 }
 
+/** The names of the deployments that served these lanes last. */
+export async function servicesOf(store: Operations, lanes: readonly LaneName[]): Promise<string[]> {
+  const rows: Row[] = [];
+  for (const [box, ofBox] of Map.groupBy(lanes, ({ box }) => box))
+    rows.push(...(await store.figures(box, ofBox)));
+  return [...new Set(rows.flatMap((row) => lastOwnerOf(row) ?? []))].sort();
+}
+
 function distinct(lanes: readonly LaneName[]): LaneName[] {
   return [...new Map(lanes.map((lane) => [JSON.stringify(lane), lane])).values()];
 }
@@ -95,7 +103,6 @@ export function laneStatus(box: Box, row: Row, isConfigured?: Deployment['isConf
   const [lane, pause, breaker] = [laneOf(box, row), pauseOf(row), breakerOf(row)];
   const limits = limitsOf(row);
   const sharing = sharingOf(row);
-  const servedBy = lastOwnerOf(row);
   const deployed = box === 'inbox' && !isUnreadable(lane) ? isConfigured?.(lane) : undefined;
   const lastClaimSeconds = row.numberOrNull('last_claim_seconds');
   const sum = (columns: readonly string[]) =>
@@ -132,7 +139,6 @@ export function laneStatus(box: Box, row: Row, isConfigured?: Deployment['isConf
     lastClaimSeconds,
     ...(deployed !== undefined && { deployed }),
     ...(box === 'outbox' && { served: row.flag('served') }),
-    ...(servedBy !== undefined && { servedBy }),
     ...(sharing && { sharing }),
   };
 }

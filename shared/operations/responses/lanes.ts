@@ -95,8 +95,6 @@ export interface LaneStatus {
   readonly recentlyProcessed?: Count;
   /** Whether a relay that knows this destination has run recently. Only outbox lanes have it. */
   readonly served?: boolean;
-  /** The deployment that served the lane last: its source, or else its service name. */
-  readonly servedBy?: string;
   /** Set if another deployment has served the lane too, unless that is accepted. */
   readonly sharing?: Sharing;
 }
