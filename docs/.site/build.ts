@@ -32,18 +32,22 @@ function checkAnchors(): void {
 
 function copyPages(): void {
   cpSync('../images', 'pages/images', { recursive: true });
-  for (const page of globSync('**/*.md', { cwd: '..' })) {
-    // The site has no source files, so a link to one becomes its path.
-    const text = readFileSync(join('..', page), 'utf8').replace(
-      /\[([^\]]+)\]\((\.\.\/[^)]+)\)/g,
-      (link, label, target) => {
-        const path = join('docs', dirname(page), target);
-        return path.startsWith('docs') ? link : label.includes(path) ? label : `${label} (\`${path}\`)`;
-      },
-    );
-    mkdirSync(join('pages', dirname(page)), { recursive: true });
-    writeFileSync(join('pages', page), text);
-  }
+  for (const page of globSync('**/*.md', { cwd: '..' }))
+    writePage(page, readFileSync(join('..', page), 'utf8'));
+  // The ready-made app's page stands beside its code.
+  writePage('app.md', readFileSync('../../infra/README.md', 'utf8').replaceAll('(../docs/', '('));
+}
+
+function writePage(page: string, source: string): void {
+  // The site has no source files, so a link to one becomes its path.
+  const text = source
+    .replaceAll('../infra/README.md', 'app.md')
+    .replace(/\[([^\]]+)\]\((\.\.\/[^)]+)\)/g, (link, label, target) => {
+      const path = join('docs', dirname(page), target);
+      return path.startsWith('docs') ? link : label.includes(path) ? label : `${label} (\`${path}\`)`;
+    });
+  mkdirSync(join('pages', dirname(page)), { recursive: true });
+  writeFileSync(join('pages', page), text);
 }
 
 /** A hero replaces the title of docs/index.md, and the closing note on building the site is left out. */

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The payload of `order.placed`. You can use any Standard Schema library instead of zod. */
 export const OrderPlaced = z.object({

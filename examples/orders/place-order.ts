@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import middy from '@middy/core';
 import type { APIGatewayProxyEventV2, APIGatewayProxyStructuredResultV2 } from 'aws-lambda';
-import { z } from 'zod';
+import * as z from 'zod';
 import { sql, transactional } from '#orders-database';
 import { MessageRefused } from '../../shared/core/errors.ts'; // 'relaybox'
 import { answer, NewOrder, parseJson } from './request.ts';

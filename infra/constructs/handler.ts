@@ -14,7 +14,7 @@ export interface HandlerProps extends UserCode, FunctionSize, WakeOptions {
   /** The type that it handles, as in its code. @default - set `messageTypes` instead */
   readonly messageType?: string;
   /**
-   * The types that it handles, as in its code. They share one function, wake queue and schedule.
+   * The types that it handles: the keys of the object that its code passes to `inboxHandler`. They share one function, wake queue and schedule.
    * @default - set `messageType` instead
    */
   readonly messageTypes?: readonly string[];

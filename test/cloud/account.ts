@@ -6,7 +6,7 @@ import { keepSecret } from './secrets.ts';
 import type { Stage } from './stage.ts';
 import { must, textOf } from './steps.ts';
 
-/** The idle trial. docs/deploying.md has the same figure. */
+/** The idle trial. infra/README.md has the same figure. */
 const PRICE_OF_A_DAY = '$1.60';
 const BOOTSTRAP_VERSION = '/cdk-bootstrap/hnb659fds/version';
 /** The CDK gets one fixed set of credentials (see `Programs`). Other callers outlast it in the CDK's roles. */

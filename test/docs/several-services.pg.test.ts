@@ -18,7 +18,9 @@ import { createDatabase, type TestDatabase } from '../support/database.ts';
 import { createDatabaseOn } from '../support/server.ts';
 import { receiveRecords, useLocalCredentials } from '../support/topics.ts';
 
-const page = readFileSync('docs/guides/several-services.md', 'utf8');
+const page = ['guides/several-services', 'recipes/copy-production', 'recipes/move-a-service']
+  .map((name) => readFileSync(`docs/${name}.md`, 'utf8'))
+  .join('\n');
 const blocks = [...page.matchAll(/^```(?:sh|sql)\n(.*?)^```/gms)].map(([, code = '']) => code);
 const block = (start: string): string =>
   blocks.find((code) => code.startsWith(start)) ?? `no block: ${start}`;

@@ -16,9 +16,8 @@ it.each([...Object.values(names), METADATA_ATTRIBUTE, UNREADABLE_TYPE])(
   },
 );
 
-function mappingOfGuide(name: string): Mapping {
-  const [code = ''] =
-    /^\/\/ mappings\.ts.*?(?=^```)/ms.exec(read('docs/guides/receive-foreign-events.md')) ?? [];
+function mappingOfGuide(name: string, page = 'guides/receive-foreign-events'): Mapping {
+  const [code = ''] = /^\/\/ mappings\.ts.*?(?=^```)/ms.exec(read(`docs/${page}.md`)) ?? [];
   const script = stripTypeScriptTypes(code).replace(/^import .*|^export /gm, '');
   return new Function('drop', 'messageId', 'parseJson', `${script}; return ${name}`)(
     drop,
@@ -42,4 +41,15 @@ it.each([
 ])("the guide's mapping %s reads %s", (name, file, messages) => {
   const body = JSON.stringify(JSON.parse(read(`test/events/records/${file}.json`)).record.body);
   expect(mapRecord({ messageId: 'sqs-1', body }, mappingOfGuide(name))).toMatchObject({ messages });
+});
+
+it.each([
+  [
+    '["software.amazon.payloadoffloading.PayloadS3Pointer",{"s3BucketName":"big","s3Key":"k-1"}]',
+    { id: messageId('big', 'k-1'), payload: '{"bucket":"big","key":"k-1"}' },
+  ],
+  ['small', { id: 'sqs-1', payload: '{"body":"small"}' }],
+])("the recipe's mapping for the extended client reads %s", (body, message) => {
+  const mapping = mappingOfGuide('extendedClient', 'recipes/large-payloads');
+  expect(mapRecord({ messageId: 'sqs-1', body }, mapping)).toMatchObject({ messages: [message] });
 });

@@ -169,9 +169,9 @@ test('the metrics and alarms of the default level cost at most a dollar more tha
   expect(Math.round(totalOf(watching) * 100)).toBeLessThanOrEqual(570);
 });
 
-test('a trial costs what docs/deploying.md says', () => {
+test('a trial costs what infra/README.md says', () => {
   const dollars = totalOf(idle(appWith({ 'relaybox:trial': true }), { messageTypes: 1 })) / (730 / 24);
-  expect(readFileSync('docs/deploying.md', 'utf8')).toContain(`$${dollars.toFixed(1)}0`);
+  expect(readFileSync('infra/README.md', 'utf8')).toContain(`$${dollars.toFixed(1)}0`);
 });
 
 describe('the estimate', () => {

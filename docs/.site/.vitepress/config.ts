@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { defineConfig, type MarkdownRenderer } from 'vitepress';
 
 /** The sidebar is docs/index.md: a group for each heading, and an entry for each link that starts a list item. */
-const sidebar = readFileSync('pages/index.md', 'utf8')
+const groups = readFileSync('pages/index.md', 'utf8')
   .split('\n## ')
   .slice(1)
   .map((section) => ({
@@ -13,6 +13,13 @@ const sidebar = readFileSync('pages/index.md', 'utf8')
       link: `/${page}`,
     })),
   }));
+
+const reference = groups.filter(({ text }) => text === 'Reference');
+const manual = groups.filter((group) => !reference.includes(group));
+/** A page of the reference has a sidebar of its own, so that the manual's lists only what people read through. */
+const referenceSidebars = reference
+  .flatMap(({ items }) => items)
+  .map(({ link }) => [`${link}.md`, reference]);
 
 const api = [...readFileSync('api.md', 'utf8').matchAll(/\[(relaybox.*?)\]/g)].map(([, text]) => ({
   text,
@@ -56,10 +63,15 @@ export default defineConfig({
     nav: [
       { text: 'Start', link: '/start' },
       { text: 'Operate', link: '/operations' },
+      { text: 'Reference', link: '/construct' },
       { text: 'API', link: '/api/' },
     ],
     logo: '/icon.svg',
-    sidebar: { '/': sidebar, '/api/': [{ text: 'API reference', link: '/api/', items: api }] },
+    sidebar: {
+      ...Object.fromEntries(referenceSidebars),
+      '/': manual,
+      '/api/': [{ text: 'API reference', link: '/api/', items: api }],
+    },
     outline: [2, 3],
     search: { provider: 'local' },
   },

@@ -1,5 +1,5 @@
 import { defineMessages } from 'relaybox';
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const Order = z.object({ orderId: z.string(), cents: z.number().int().positive(), card: z.string() });
 
