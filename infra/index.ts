@@ -14,6 +14,7 @@ export {
   type TopicDestinationOptions,
 } from './constructs/destination.ts';
 export { Engine } from './constructs/engine.ts';
+export type { ExternalFunction, ExternalFunctionProps } from './constructs/external-function.ts';
 export { Handler, type HandlerProps } from './constructs/handler.ts';
 export { type HandlerBundling, handlerCode } from './constructs/handler-code.ts';
 export { type InboxProps, Ingest } from './constructs/ingest.ts';

@@ -30,15 +30,11 @@ function count(facts: LoadFacts): { usages: Usage[]; uncounted: Result[] } {
     const instances = instancesOf(fn, facts);
     if (instances === undefined || fn.connections === undefined) {
       const what = instances === undefined ? 'concurrency' : 'pool size';
-      const fix =
-        fn.role === 'producer'
-          ? 'call relaybox.grantProduce(fn, { maxConcurrency, connections })'
-          : 'set maxConcurrency on the event source, or set reservedConcurrentExecutions on the function';
       uncounted.push(
         unknown(
           fn.id,
           `Could not determine the function's ${what}, so this check does not count its connections`,
-          fix,
+          declaration(fn),
         ),
       );
       continue;
@@ -49,6 +45,13 @@ function count(facts: LoadFacts): { usages: Usage[]; uncounted: Result[] } {
     usages.push({ fn, total, text: `${fn.id}: ${shown} × ${fn.connections} = ${total}` });
   }
   return { usages, uncounted };
+}
+
+function declaration({ role, external }: FunctionFacts): string {
+  if (external) return 'pass maxConcurrency and connections to addExternalFunction';
+  return role === 'producer'
+    ? 'call relaybox.grantProduce(fn, { maxConcurrency, connections })'
+    : 'set maxConcurrency on the event source, or set reservedConcurrentExecutions on the function';
 }
 
 const totalOf = (usages: readonly Usage[]): number => sum(usages.map(({ total }) => total));
@@ -101,7 +104,9 @@ function budget(database: DatabaseFacts, usages: readonly Usage[], partial: bool
   );
 }
 
-function lever({ role }: FunctionFacts): string {
+function lever({ role, external }: FunctionFacts): string {
+  if (external)
+    return 'lower its concurrency or its connections, and update the addExternalFunction call to match';
   if (role === 'producer')
     return 'lower its concurrency or pool size, and update the grantProduce call to match';
   if (role === 'handler')
@@ -114,8 +119,8 @@ function lever({ role }: FunctionFacts): string {
 /** The maximum number of concurrent instances: `Infinity` if unlimited, `undefined` if not known. */
 function instancesOf(fn: FunctionFacts, facts: LoadFacts): number | undefined {
   if (typeof fn.reservedConcurrency === 'number') return fn.reservedConcurrency;
-  // We cannot see what else invokes a producer.
-  if (fn.maxConcurrency !== undefined || fn.role === 'producer') return fn.maxConcurrency;
+  // We cannot see what else invokes a producer, or what invokes another tool's function.
+  if (fn.maxConcurrency !== undefined || fn.role === 'producer' || fn.external) return fn.maxConcurrency;
   const polled = polledRuns(fn, facts);
   return polled === undefined ? undefined : Math.max(1, polled + scheduledRuns(fn, facts));
 }

@@ -57,7 +57,9 @@ export interface FunctionFacts {
   readonly role: Role;
   readonly timeoutSeconds: number | undefined;
   readonly reservedConcurrency: number | 'none' | undefined;
-  /** As declared in `grantProduce`. */
+  /** Another tool deploys it, so its settings and its triggers are not visible. */
+  readonly external?: boolean;
+  /** As declared in `grantProduce` or `addExternalFunction`. */
   readonly maxConcurrency: number | undefined;
   /** Connections that one instance opens. */
   readonly connections: number | undefined;

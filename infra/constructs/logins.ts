@@ -1,4 +1,5 @@
 import { Names, Stack } from 'aws-cdk-lib';
+import type { IGrantable } from 'aws-cdk-lib/aws-iam';
 import type * as kms from 'aws-cdk-lib/aws-kms';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import * as secretsmanager from 'aws-cdk-lib/aws-secretsmanager';
@@ -86,7 +87,7 @@ export class Logins extends Construct {
   }
 
   /** Lets a function use the login for this kind of function. */
-  grant(fn: lambda.IFunction, role: Role): void {
+  grant(fn: IGrantable, role: Role): void {
     this.#database.grantConnect(fn, this.of(role));
   }
 

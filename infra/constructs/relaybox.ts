@@ -16,6 +16,12 @@ import { type MonitoringOptions, monitoringOptions } from '../monitoring/parts.t
 import { Consumer, type ConsumerProps } from './consumer.ts';
 import { destinationsJson } from './destination.ts';
 import { configure, strings, type Variables } from './environment.ts';
+import {
+  External,
+  type ExternalFunction,
+  type ExternalFunctionProps,
+  readExternalProps,
+} from './external-function.ts';
 import { Handler, type HandlerProps } from './handler.ts';
 import { type InboxProps, Ingest } from './ingest.ts';
 import { Logins } from './logins.ts';
@@ -35,7 +41,7 @@ import type { RelayboxProps } from './relaybox-props.ts';
 import { ReplacedQueues } from './replaced-queues.ts';
 import { readSleep, sleepInterval } from './sleep.ts';
 import { warnOfTextFlags } from './text-flags.ts';
-import { HandlerWakes } from './wake-queue.ts';
+import { type Grantee, HandlerWakes } from './wake-queue.ts';
 import type { Common } from './worker.ts';
 
 /**
@@ -106,8 +112,7 @@ export class Relaybox extends Construct {
   get environmentOfProducers(): Record<string, string> {
     return strings({
       ...this.#baseVariables(),
-      ...this.#outboxVariables(),
-      ...this.#wakes.variables(),
+      ...this.#addingVariables(),
       RELAYBOX_DATABASE: this.logins.settings('producer'),
     });
   }
@@ -127,9 +132,9 @@ export class Relaybox extends Construct {
     const consumer = this.createConsumer(id, props);
     this.#replaced.addConsumer(id, props);
     warnOfTextFlags(consumer, props);
-    this.#connectToOutbox(consumer.function);
-    configure(consumer.function, this.#wakes.variables());
-    this.#wakes.grantAdd(consumer.function);
+    configure(consumer.function, this.#addingVariables());
+    this.#grantAdding(consumer.function);
+    this.migration.before(consumer.function);
     this.consumers.push(consumer);
     this.monitoring?.addConsumer({ ...consumer, name: `Consumer ${id}` });
     return consumer;
@@ -147,12 +152,23 @@ export class Relaybox extends Construct {
     if (fn.role === undefined) warnOfMissingRole(fn, wakeQueues, this.logins.of('producer'));
     else {
       this.logins.grant(fn, 'producer');
-      this.relay.wakeQueue.grantWake(fn);
-      this.#wakes.grantAdd(fn);
+      this.#grantAdding(fn);
     }
     this.migration.before(fn);
     this.network.connect(fn);
     this.producers.push({ ...options, function: fn });
+  }
+
+  /** Returns the `environment` and the `policy` for a function that another tool deploys. See docs/without-cdk.md. */
+  addExternalFunction(id: string, given: ExternalFunctionProps): ExternalFunction {
+    const props = readExternalProps(id, given);
+    const external =
+      props.kind === 'producer' ? this.#externalProducer(id, props) : this.#externalConsumer(id, props);
+    // The other tool may give the function a POWERTOOLS_SERVICE_NAME of its own.
+    external.environment['RELAYBOX_SERVICE_NAME'] = this.serviceName;
+    this.logins.grant(external.grantee, props.kind);
+    this.#grantAdding(external.grantee);
+    return external;
   }
 
   protected createNetwork(props: RelayboxProps): Network {
@@ -238,6 +254,31 @@ export class Relaybox extends Construct {
     let id = base;
     for (let number = 2; this.node.tryFindChild(id); number++) id = `${base}-${number}`;
     return id;
+  }
+
+  #externalProducer(id: string, props: ExternalFunctionProps): External {
+    return new External(this, id, props, this.environmentOfProducers);
+  }
+
+  #externalConsumer(id: string, props: ExternalFunctionProps): External {
+    const connections = props.connections ?? this.#props.database.defaultParallelism;
+    const environment = strings({
+      RELAYBOX_DATABASE: this.logins.settings('consumer'),
+      RELAYBOX_HANDLER_PARALLELISM: connections,
+      ...this.#common.environment,
+      ...this.#addingVariables(),
+    });
+    return new External(this, id, { ...props, connections }, environment);
+  }
+
+  /** What a producer or a consumer needs in order to add to either box, and to wake the function that takes over. */
+  #addingVariables(): Variables {
+    return { ...this.#outboxVariables(), ...this.#wakes.variables() };
+  }
+
+  #grantAdding(grantee: Grantee): void {
+    this.relay.wakeQueue.grantWake(grantee);
+    this.#wakes.grantAdd(grantee);
   }
 
   #connectToOutbox(fn: lambda.Function): void {

@@ -3,7 +3,7 @@ import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import { SqsEventSource } from 'aws-cdk-lib/aws-lambda-event-sources';
 import * as sqs from 'aws-cdk-lib/aws-sqs';
-import { Construct } from 'constructs';
+import { Construct, type IConstruct } from 'constructs';
 import { defined } from '../../shared/core/input.ts';
 import { typeDigest } from '../../shared/lambda/runtime/wake.ts';
 import { laneLabel } from '../../shared/operations/format.ts';
@@ -81,6 +81,12 @@ export class WakeQueue extends Construct {
   }
 }
 
+/** A function, or what stands in for one. */
+export interface Grantee extends iam.IGrantable {
+  /** The construct that holds its statements. */
+  readonly role?: IConstruct | undefined;
+}
+
 interface Route {
   readonly consumer: string;
   readonly messageTypes: readonly string[];
@@ -98,8 +104,8 @@ export class HandlerWakes {
   readonly #stack: Stack;
   readonly #prefix: string;
   readonly #routes = new Map<string, Route>();
-  readonly #senders: lambda.IFunction[] = [];
-  readonly #adders: lambda.IFunction[] = [];
+  readonly #senders: Grantee[] = [];
+  readonly #adders: Grantee[] = [];
 
   constructor(scope: Construct) {
     this.#stack = Stack.of(scope);
@@ -122,7 +128,7 @@ export class HandlerWakes {
   }
 
   /** The permission alone, for a function that may call `inbox.add`. It waits until there is a handler to wake. */
-  grantAdd(fn: lambda.IFunction): void {
+  grantAdd(fn: Grantee): void {
     if (this.#routes.size > 0) this.#grantSend(fn);
     else this.#adders.push(fn);
   }
@@ -140,7 +146,7 @@ export class HandlerWakes {
     return this.#stack.formatArn({ service: 'sqs', resource: `${this.#prefix}*` });
   }
 
-  #grantSend(fn: lambda.IFunction): void {
+  #grantSend(fn: Grantee): void {
     const { arn } = this;
     iam.Grant.addToPrincipal({ grantee: fn, actions: ['sqs:SendMessage'], resourceArns: [arn] });
     acknowledgeWildcard(

@@ -111,7 +111,7 @@ function leaseOf(templates: Templates, { role, function: fn }: Member): LeaseFac
 }
 
 /** Lambda measures the environment as JSON. A value that only the deployment knows counts as a long queue URL or ARN. */
-function environmentBytes(variables: unknown): Record<string, number> {
+export function environmentBytes(variables: unknown): Record<string, number> {
   const placeholder = (name: string) => 'x'.repeat(/^AWS::|Port$/.test(name) ? 14 : 130);
   return Object.fromEntries(
     Object.entries(variables ?? {}).map(([name, value]) => [

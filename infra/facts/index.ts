@@ -19,10 +19,10 @@ import {
   relayToDestination,
   subscribersOf,
 } from './deliveries.ts';
-import { loadFacts, type Member, variable } from './functions.ts';
+import { type Member, variable } from './functions.ts';
 import { ownerOf, serverNeighbours, sharedLanes } from './neighbours.ts';
 import { portFacts, vpcFacts } from './network.ts';
-import { membersOf, type Parts } from './parts.ts';
+import { loadOf, membersOf, type Parts } from './parts.ts';
 import { pauseObstacles } from './pause.ts';
 import { allowsEvents, keyOf } from './policies.ts';
 import { isFifo, queueFacts } from './queues.ts';
@@ -36,7 +36,7 @@ export function deploymentFacts(relaybox: Parts, props: RelayboxProps): Deployme
   const usesSecret = members.some(({ role }) => 'secret' in relaybox.logins.of(role));
   return {
     stack: { id: stack.node.path, resources: resourceCount(stack) },
-    ...loadFacts(templates, members),
+    ...loadOf(templates, relaybox),
     inboxes: relaybox.ingests.map((ingest) => ({
       source: flatten(stack.resolve(ingest.source)),
       consumer: ingest.consumer,

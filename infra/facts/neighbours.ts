@@ -9,8 +9,7 @@ import type { DeploymentFacts, LaneFacts, OwnerFacts, SharedLanesFacts } from '.
 import { Engine } from '../constructs/engine.ts';
 import { variablesOf } from '../constructs/environment.ts';
 import type { RelayboxProps } from '../constructs/relaybox-props.ts';
-import { loadFacts } from './functions.ts';
-import { membersOf, type Parts } from './parts.ts';
+import { loadOf, type Parts } from './parts.ts';
 import { Keys } from './server.ts';
 import { Templates } from './template.ts';
 
@@ -57,7 +56,7 @@ export function serverNeighbours(templates: Templates, own: Parts): DeploymentFa
   const endpoint = new Keys(own.network, templates).endpoint();
   return neighboursOf(templates, own).flatMap(({ relaybox, templates: theirs }) => {
     if (theirs === undefined || new Keys(relaybox.network, theirs).endpoint() !== endpoint) return [];
-    return { id: relaybox.node.path, ...loadFacts(theirs, membersOf(relaybox)) };
+    return { id: relaybox.node.path, ...loadOf(theirs, relaybox) };
   });
 }
 

@@ -1,4 +1,5 @@
 import type { IConstruct } from 'constructs';
+import type { LoadFacts } from '../checks/facts.ts';
 import type { Consumer } from '../constructs/consumer.ts';
 import type { Handler } from '../constructs/handler.ts';
 import type { Ingest } from '../constructs/ingest.ts';
@@ -8,7 +9,9 @@ import type { Migration } from '../constructs/migration.ts';
 import type { Network } from '../constructs/network.ts';
 import type { Producer } from '../constructs/producer.ts';
 import type { Relay } from '../constructs/relay.ts';
-import type { Member } from './functions.ts';
+import { externalFacts, externalsOf } from './externals.ts';
+import { loadFacts, type Member } from './functions.ts';
+import type { Templates } from './template.ts';
 
 /** What is read from the `Relaybox` construct. */
 export interface Parts extends IConstruct {
@@ -25,7 +28,13 @@ export interface Parts extends IConstruct {
   readonly producers: readonly Producer[];
 }
 
-/** Every function that uses the database. */
+/** Every function that uses the database, and what invokes it. */
+export function loadOf(templates: Templates, relaybox: Parts): LoadFacts {
+  const load = loadFacts(templates, membersOf(relaybox));
+  return { ...load, functions: [...load.functions, ...externalsOf(relaybox).map(externalFacts)] };
+}
+
+/** The functions that the app defines or imports. */
 export function membersOf({
   relay,
   ingests,
