@@ -13,13 +13,13 @@ import { asClaimedInbox, type ClaimedInboxMessage } from '../../shared/inbox/sto
 import { operate } from '../../shared/operations/operate.ts';
 import { inboxRow } from '../../shared/store-suite/inbox/harness.ts';
 import type { Transaction } from '../../shared/transaction/transaction.ts';
-import { MARK, type Sent, names as usualNames } from './sqlserver-statements.ts';
+import { type Answering, asGiven, MARK, type Sent, names as usualNames } from './sqlserver-statements.ts';
 
 const ID = '01890000-0000-7000-8000-00000000abcd';
 const KEY = 'AB'.repeat(32);
 
 /** What any statement is answered here: a row with every column that somebody reads. */
-const everything: Record<string, unknown> = {
+export const everything: Record<string, unknown> = {
   id: ID,
   key: KEY,
   token: ID,
@@ -60,7 +60,12 @@ const everything: Record<string, unknown> = {
 };
 
 /** A database that answers that, and remembers what it was asked. */
-function recording(by: () => string, sent: Sent[], answer: Record<string, unknown>[]): InboxDatabase {
+export function recording(
+  by: () => string,
+  sent: Sent[],
+  answer: Record<string, unknown>[],
+  answering: Answering,
+): InboxDatabase {
   const recorder =
     (begun?: number) =>
     async (text: string, values: unknown[] = []): Promise<DatabaseResult> => {
@@ -70,7 +75,7 @@ function recording(by: () => string, sent: Sent[], answer: Record<string, unknow
         values,
         transaction: begun === undefined ? undefined : `${by()} ${begun}`,
       });
-      return { rows: answer, sets: [answer] };
+      return answering({ by: by(), text, values }, answer);
     };
   const end = async () => undefined;
   const begin = async (): Promise<Transaction<unknown>> => ({
@@ -84,10 +89,11 @@ function recording(by: () => string, sent: Sent[], answer: Record<string, unknow
 }
 
 /** Every statement of the inbox and of the operators' commands, as they are sent. */
-export async function inboxStatements(names = usualNames): Promise<readonly Sent[]> {
+export async function inboxStatements(names = usualNames, answering = asGiven): Promise<readonly Sent[]> {
   const sent: Sent[] = [];
   let by = '';
-  const database = recording(() => by, sent, [everything]);
+  const answeringWith = (rows: Record<string, unknown>[]) => recording(() => by, sent, rows, answering);
+  const database = answeringWith([everything]);
   const run = async (name: string, work: () => Promise<unknown>): Promise<void> => {
     by = name;
     // What an answer like that leads to is no matter here: a figure may be missing in it.
@@ -148,12 +154,7 @@ export async function inboxStatements(names = usualNames): Promise<readonly Sent
   await run('read starts', () => store.readStarts(request));
   await run('swap starts', () => store.swapStarts(request, MARK, MARK));
   await run('available', () => store.markAvailable(request));
-  await run('probe', () =>
-    sqlServerInboxStore(
-      recording(() => by, sent, []),
-      names,
-    ).claim(request),
-  );
+  await run('probe', () => sqlServerInboxStore(answeringWith([]), names).claim(request));
   await run('compare receipt', () =>
     store.differsFromReceipt(transaction, { consumer: MARK, source: MARK, externalMessageId: MARK }),
   );
@@ -208,7 +209,7 @@ export async function inboxStatements(names = usualNames): Promise<readonly Sent
     ]),
   ];
   for (const one of requests) await run(one.command, () => operate(operations, one));
-  const none = sqlServerOperations({ source: recording(() => by, sent, []), tables, leases });
+  const none = sqlServerOperations({ source: answeringWith([]), tables, leases });
   await run('show', () =>
     operate(none.operations, { command: 'show', source: MARK, externalMessageId: MARK }),
   );
@@ -218,7 +219,7 @@ export async function inboxStatements(names = usualNames): Promise<readonly Sent
     operate(none.operations, { command: 'trace', id: ID.slice(-12), around: '2026-01-01T00:00:00Z' }),
   );
   const permitted = sqlServerOperations({
-    source: recording(() => by, sent, [{ readable: 1 }]),
+    source: answeringWith([{ readable: 1 }]),
     tables,
     leases,
   });

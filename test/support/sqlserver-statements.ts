@@ -1,4 +1,4 @@
-import type { Database } from '../../shared/engines/sqlserver/driver/database.ts';
+import type { Database, DatabaseResult } from '../../shared/engines/sqlserver/driver/database.ts';
 import { sqlServerNames } from '../../shared/engines/sqlserver/names.ts';
 import { sqlServerOutboxStore } from '../../shared/engines/sqlserver/outbox/store.ts';
 import { sqlServerProducer } from '../../shared/engines/sqlserver/producer.ts';
@@ -23,25 +23,35 @@ const usualNames = names;
 /** In each value that is sent, so that a value in a text is found. */
 export const MARK = 'marked-value';
 
+/** Makes the answer to a statement, from the rows that it would get otherwise. */
+export type Answering = (statement: Sent, rows: Record<string, unknown>[]) => DatabaseResult;
+
+export const asGiven: Answering = (_, rows) => ({ rows, sets: [rows] });
+
 /** A database that answers nothing and remembers what it was asked. */
-export function recording(by: string, sent: Sent[], rows: Record<string, unknown>[] = []): Database {
+export function recording(
+  by: string,
+  sent: Sent[],
+  rows: Record<string, unknown>[] = [],
+  answering = asGiven,
+): Database {
   return {
     async query(text, values = []) {
       sent.push({ by, text, values });
-      return { rows, sets: [rows] };
+      return answering({ by, text, values }, rows);
     },
   };
 }
 
 /** Every statement of the outbox, as the store and the producer send them. */
-export async function outboxStatements(names = usualNames): Promise<readonly Sent[]> {
+export async function outboxStatements(names = usualNames, answering = asGiven): Promise<readonly Sent[]> {
   const sent: Sent[] = [];
   const run = async (
     by: string,
     work: (store: ReturnType<typeof sqlServerOutboxStore>) => Promise<unknown>,
     rows: Record<string, unknown>[] = [],
   ): Promise<void> => {
-    await work(sqlServerOutboxStore(recording(by, sent, rows), names));
+    await work(sqlServerOutboxStore(recording(by, sent, rows, answering), names));
   };
   const lease = { destination: `lane ${MARK}`, token: `token ${MARK}`, buckets: [3, 7] };
   const options = { leaseMs: 30_000, afterSuccess: 'keep', onFailedKey: 'block' } as const;
@@ -50,7 +60,9 @@ export async function outboxStatements(names = usualNames): Promise<readonly Sen
   const probe = { destination: MARK, token: MARK, failures: 1, tried: [MARK] };
 
   await run('add', (store) => store.add([row]));
-  await sqlServerProducer(names).insert(recording('producer add', sent), [row], { serializeKeys: true });
+  await sqlServerProducer(names).insert(recording('producer add', sent, [], answering), [row], {
+    serializeKeys: true,
+  });
   await run('survey', (store) => store.survey({ failedKeys: true }));
   await run('lease', (store) => store.lease({ destination: MARK, limit: 8, leaseMs: 30_000 }));
   await run('lease named', (store) =>
