@@ -12,34 +12,32 @@ const ENGINE = 'shared/engines/sqlserver';
 
 const misses: Miss[] = [];
 const sent = await allStatements(misses);
-/** The last version of each procedure. The earlier ones are released, and lack later columns. */
-const routines = new Map(procedures(names).map((routine) => [routine.name, routine]));
-const statements = [
-  ...sent,
-  ...routines.values(),
-  { by: 'record a step', text: recordSql(names, 1, 'step') },
-];
+const routines = procedures(names);
+const statements = [...sent, ...routines, { by: 'record a step', text: recordSql(names, 1, 'step') }];
 
-const filledLater = ['LockedUntilUtc', 'BlocksKey', 'ErasedAtUtc'];
-/** What an INSERT may leave out: the columns that are computed, have a default, or are written later. */
-const optional = new Map([
+const ofNewOutboxRow = 'LockedUntilUtc ProcessedAtUtc LastError BlocksKey ErasedAtUtc';
+const ofInboxCopy =
+  'NextAttemptAtUtc LockedUntilUtc LockToken LostLeases FinalAttempt BlocksKey Identity LaneDigest KeyDigest Replays ErasedAtUtc';
+/** What each INSERT of a message may leave out: columns that are computed, have a default, or are written later. */
+const leftOut = new Map<string, Record<string, string>>([
   [
     names.outbox,
-    [
-      ...filledLater,
-      ...'NextAttemptAtUtc RetryCount State ProcessedAtUtc LastError Parked Sequence'.split(' '),
-    ],
+    {
+      add: ofNewOutboxRow,
+      'producer add': ofNewOutboxRow,
+      relaybox_add: `${ofNewOutboxRow} Sequence`,
+      requeue: `${ofNewOutboxRow} NextAttemptAtUtc RetryCount State Parked`,
+    },
   ],
   [
     names.inbox,
-    [
-      ...filledLater,
-      ...'NextAttemptAtUtc RetryCount LockToken LostLeases Attempts FinalAttempt Replays Identity LaneDigest KeyDigest'.split(
-        ' ',
-      ),
-    ],
+    {
+      ingest: `${ofInboxCopy} RetryCount Attempts`,
+      relaybox_inbox_add: `${ofInboxCopy} RetryCount Attempts`,
+      requeue: ofInboxCopy,
+    },
   ],
-  [names.outboxArchive, ['ErasedAtUtc']],
+  [names.outboxArchive, { 'settle archive': 'ErasedAtUtc' }],
 ]);
 
 /** Reads that expect a column to be absent, because one reader serves several statements. */
@@ -55,16 +53,16 @@ describe('the statements and procedures of SQL Server', () => {
       [...batchOf(text).problems].map((problem) => `${by}: ${problem}`),
     );
     expect([...new Set(problems)]).toEqual([]);
-    expect(routines.size).toBeGreaterThanOrEqual(3);
+    expect(routines.length).toBeGreaterThanOrEqual(3);
   });
 
   it('insert every field of a message', () => {
     const problems = statements.flatMap(({ by, text }) =>
       batchOf(text).inserts.flatMap(({ table, columns }) => {
-        const mayLack = optional.get(table);
-        const needed = mayLack ? (tables.get(table) ?? []).filter((column) => !mayLack.includes(column)) : [];
-        return needed
-          .filter((column) => !columns.includes(column))
+        if (!leftOut.has(table)) return [];
+        const mayLack = leftOut.get(table)?.[by]?.split(' ') ?? [];
+        return (tables.get(table) ?? [])
+          .filter((column) => !columns.includes(column) && !mayLack.includes(column))
           .map((column) => `${by}: the INSERT into ${table} lacks [${column}]`);
       }),
     );
@@ -78,11 +76,11 @@ describe('the statements and procedures of SQL Server', () => {
   ])('take every field from the JSON that "$by" sends', ({ by, parameter, routine }) => {
     const call = sent.find((one) => one.by === by);
     const [row] = JSON.parse(String(call?.values[parameter]));
-    const text = (routine ? routines.get(routine) : call)?.text ?? '';
+    const text = (routine ? routines.find((one) => one.by === routine) : call)?.text ?? '';
     const isTaken = (field: string) =>
       routine ? new RegExp(`'\\$(?:\\[0\\])?\\.${field}'`).test(text) : text.includes(`.[${field}]`);
-    // The procedure computes the identity itself.
     const ignored = Object.keys(row).filter((field) => !isTaken(field));
+    // The procedure computes the identity itself.
     expect(ignored, `Fields that "${by}" sends in vain`).toEqual(routine ? ['identity'] : []);
   });
 

@@ -19,11 +19,13 @@ export function migratedTables(names: Names): Tables {
   return tables;
 }
 
-/** Each version of each procedure, oldest first. */
-export function procedures(names: Names): { by: string; name: string; text: string }[] {
-  return migrationSteps(names).flatMap((step) => {
+/** The last version of each procedure. The earlier ones are released, and lack later columns. */
+export function procedures(names: Names): { by: string; text: string }[] {
+  const latest = new Map<string, string>();
+  for (const step of migrationSteps(names)) {
     const text = /^EXEC \(N'(.*)'\);$/s.exec(step.text)?.[1]?.replaceAll("''", "'") ?? '';
     const name = /PROCEDURE .*?\[(relaybox_\w+)\]/.exec(text)?.[1];
-    return name ? { by: `${name} of migration ${step.version}`, name, text } : [];
-  });
+    if (name) latest.set(name, text);
+  }
+  return [...latest].map(([by, text]) => ({ by, text }));
 }
