@@ -25,3 +25,19 @@ test('tx.query takes its values as they are at the call', async () => {
     [1, 2].map((n) => ({ n, object: n, list: [n], date: n, bytes: n })),
   );
 });
+
+test("tx.query leaves the application's subclasses to pg", async () => {
+  /** Like `TZDate` of date-fns, it answers in a time zone of its own. */
+  class Zoned extends Date {
+    override getFullYear = () => 2030;
+  }
+  class Tags extends Array<string> {
+    constructor(tags: string[]) {
+      super(...tags);
+    }
+  }
+  const text = 'SELECT extract(year FROM $1::date)::int AS year, $2::text[] AS tags';
+  const values = [new Zoned('2026-06-15'), new Tags(['a', 'b'])];
+  const { rows } = await withTransactionFor(lambdaEngine)(({ tx }) => tx.query(text, values), { settings });
+  expect(rows).toEqual([{ year: 2030, tags: ['a', 'b'] }]);
+});
