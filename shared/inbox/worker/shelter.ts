@@ -12,7 +12,8 @@ const HOLD_MS = 10_000;
 export class Shelter {
   readonly #holds = new Set<Deadline>();
   readonly #changes = new EventEmitter().setMaxListeners(0);
-  #claims = 0;
+  /** The sheltered claims that are worth waiting for. */
+  readonly #claims = new Set<symbol>();
 
   /** True while the sheltered handlers must start nothing. */
   get holdsBack(): boolean {
@@ -21,11 +22,13 @@ export class Shelter {
 
   /** Runs the claim of a sheltered handler. */
   async protect(work: () => Promise<void>): Promise<void> {
-    this.#claims++;
+    const claim = Symbol();
+    this.#claims.add(claim);
     try {
       await work();
     } finally {
-      if (--this.#claims === 0) this.#changes.emit('empty');
+      this.#claims.delete(claim);
+      if (this.#claims.size === 0) this.#changes.emit('empty');
     }
   }
 
@@ -34,7 +37,7 @@ export class Shelter {
     const hold = Deadline.in(HOLD_MS);
     this.#holds.add(hold);
     try {
-      if (this.#claims > 0) await this.#untilEmpty(Math.min(waitMs, HOLD_MS / 2));
+      if (this.#claims.size > 0) await this.#untilEmpty(Math.min(waitMs, HOLD_MS / 2));
       await work();
     } finally {
       this.#holds.delete(hold);
@@ -46,5 +49,7 @@ export class Shelter {
     const timer = setTimeout(() => late.abort(), Math.max(0, ms));
     await once(this.#changes, 'empty', { signal: late.signal }).catch(() => undefined);
     clearTimeout(timer);
+    // What is left is a long job. A kill leaves many lost messages, and they must not each wait for it in turn.
+    this.#claims.clear();
   }
 }

@@ -59,3 +59,16 @@ test('neither side waits for a long job of the other', async () => {
   skip(7_000);
   expect(shelter.holdsBack).toBe(false);
 });
+
+test('lost messages wait for a long job once, and not each in turn', async () => {
+  const [skip, shelter] = [stopClock(), new Shelter()];
+  void shelter.protect(hang);
+  const first = shelter.runSuspect(3_000, async () => undefined);
+  skip(3_000);
+  await first;
+  let started = false;
+  void shelter.runSuspect(3_000, async () => {
+    started = true;
+  });
+  expect(started).toBe(true);
+});
