@@ -5,7 +5,8 @@ import { type Catalogue, definitionOf, type MessageDefinition } from './catalogu
 import { inherited, isReplay, type MessageContext } from './context.ts';
 import { contentBytes, sizes } from './limits.ts';
 import type { AddResult, NewMessage, OutboxRow } from './message.ts';
-import { applyCatalogue, checkStoredForm } from './schema.ts';
+import { checkStoredForm } from './schema.ts';
+import { type Refusal, Verdicts } from './verdicts.ts';
 
 /** What `add` returns for a list: one result per message, in the same order. */
 export type AddResults<List extends readonly unknown[]> = { -readonly [Index in keyof List]: AddResult };
@@ -31,12 +32,6 @@ export interface Add<Before extends unknown[], Message> {
 }
 
 type Given = Pick<NewMessage, 'messageType' | 'payload' | 'partitionKey'>;
-
-/** Why the message at this place in the list cannot be added. */
-interface Refusal {
-  readonly error: unknown;
-  readonly index: number;
-}
 
 type Row = Pick<OutboxRow, 'messageType' | 'payload' | 'headers'>;
 
@@ -98,22 +93,19 @@ export function refuseOver(limit: number, actual: number, field: string, unit: s
   if (actual > limit) throw new MessageRefused(field, `at most ${limit} ${unit}`, String(actual));
 }
 
-/**
- * Reads all messages before it first waits, because the caller may change them as soon as `add` returns. So every schema
- * starts here too, and its verdict is awaited afterwards.
- */
+/** Reads all messages before it first waits, because the caller may change them as soon as `add` returns. */
 async function toRows<Message extends Given, BoxRow extends Row>(
   messages: readonly Message[],
   steps: AddSteps<Message, BoxRow>,
 ): Promise<BoxRow[]> {
   const { length } = messages;
   const rows: BoxRow[] = [];
-  const verdicts: Promise<Refusal | undefined>[] = [];
+  const verdicts = steps.messages && new Verdicts(steps.messages);
   let unfit: Refusal | undefined;
   let bytes = 0;
   try {
     for (const given of messages) {
-      if (steps.messages) verdicts.push(validate(steps.messages, given, rows.length));
+      verdicts?.ask(given, rows.length);
       const definition = steps.messages && definitionOf(steps.messages, given?.messageType);
       const row = steps.toRow(definition ? withKey(definition, given) : given, definition);
       bytes += steps.bytesOf(row);
@@ -124,20 +116,9 @@ async function toRows<Message extends Given, BoxRow extends Row>(
     unfit = { error, index: rows.length };
   }
   // A schema's verdict comes first: an invalid payload may be why its key could not be computed.
-  for (const verdict of verdicts) refuse(await verdict, length);
+  if (verdicts) refuse(await verdicts.firstRefusal(rows), length);
   refuse(unfit, length);
   return rows;
-}
-
-/** Never rejects, because the verdicts behind a refused message are not awaited. */
-async function validate(catalogue: Catalogue, message: Given, index: number): Promise<Refusal | undefined> {
-  try {
-    // With a key of its own, the definition's key is not computed a second time.
-    await applyCatalogue(catalogue, { ...message, partitionKey: '' } as NewMessage);
-    return undefined;
-  } catch (error) {
-    return { error, index };
-  }
 }
 
 function withKey<Message extends Given>(definition: MessageDefinition, message: Message): Message {

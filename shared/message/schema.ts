@@ -20,25 +20,28 @@ export const catalogue = v.record(
   'the result of defineMessages()',
 );
 
-/** Validates a message against its definition, and fills in its destination and key. The payload stays as given. */
-export async function applyCatalogue(messages: Catalogue, message: NewMessage): Promise<NewMessage> {
+/** Validates a message against its definition, and throws `MessageRefused`. Returns a promise only if its schema does. */
+export function checkMessage(messages: Catalogue, message: NewMessage): Promise<void> | undefined {
   const definition = definitionOf(messages, message?.messageType);
   if (!definition) throw unknownName('messageType', message?.messageType, Object.keys(messages));
   const { destination = message.destination } = definition;
   if ((message.destination ?? destination) !== destination)
     throw unknownName('destination', message.destination, [destination]);
-  const { issues } = await definition.schema['~standard'].validate(message.payload);
-  if (issues) {
-    const [field = 'payload', ...others] = issuePaths(issues).map((path) => `payload${path}`);
-    const also = others.length > 0 ? ` (also invalid: ${others.join(', ')})` : '';
-    throw new MessageRefused(
-      field,
-      `valid according to the schema for ${message.messageType}`,
-      `not${also}${expectation(issues)}${arrival(issues, message.payload)}`,
-    );
-  }
-  const partitionKey = message.partitionKey ?? definition.partitionKey?.(message.payload);
-  return { ...message, destination, ...(partitionKey !== undefined && { partitionKey }) };
+  const result = definition.schema['~standard'].validate(message.payload);
+  if ('then' in result) return Promise.resolve(result).then((settled) => refuseIssues(settled, message));
+  refuseIssues(result, message);
+  return undefined;
+}
+
+function refuseIssues({ issues }: StandardSchemaV1.Result<unknown>, message: NewMessage): void {
+  if (!issues) return;
+  const [field = 'payload', ...others] = issuePaths(issues).map((path) => `payload${path}`);
+  const also = others.length > 0 ? ` (also invalid: ${others.join(', ')})` : '';
+  throw new MessageRefused(
+    field,
+    `valid according to the schema for ${message.messageType}`,
+    `not${also}${expectation(issues)}${arrival(issues, message.payload)}`,
+  );
 }
 
 /** Warns if a payload passes its schema as given, but not as JSON, which is what the handler validates. */

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { warnOnce } from '../../../shared/core/warn.ts';
 import { readPayload } from '../../../shared/inbox/attempt/payload.ts';
 import { type Mapping, mapRecord } from '../../../shared/message/envelope/mapping.ts';
-import { applyCatalogue } from '../../../shared/message/schema.ts';
+import { checkMessage } from '../../../shared/message/schema.ts';
 import { testTools } from '../../../shared/testing/tools.ts';
 
 vi.mock('../../../shared/core/warn.ts');
@@ -57,5 +57,5 @@ it.each([
   const rules = { schema, raw: false, warn: () => undefined };
   await expect(readPayload(JSON.stringify(payload), rules)).rejects.toThrow(words);
   const message = { destination: 'd', messageType: 't', payload };
-  await expect(applyCatalogue({ t: { schema } }, message)).rejects.toThrow(words);
+  await expect(async () => checkMessage({ t: { schema } }, message)).rejects.toThrow(words);
 });

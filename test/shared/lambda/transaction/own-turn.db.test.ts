@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import * as v from 'valibot';
 import { describe, expect, it } from 'vitest';
@@ -68,6 +69,20 @@ describe.each([
     await expect(withTransaction((boxes) => add(boxes, list), options)).rejects.toThrow(
       /payload\.to.*message 2 of 3/,
     );
+  });
+
+  it('runs an async schema on one message of a list at a time', async () => {
+    let [running, most] = [0, 0];
+    const lookUp = async () => {
+      most = Math.max(most, ++running);
+      await setImmediate();
+      running--;
+      return true;
+    };
+    const list = NAMES.map((to) => mail({ to }));
+    const messages = mailWith(v.customAsync(lookUp));
+    await withTransaction((boxes) => add(boxes, list), { settings, messages });
+    expect(most).toBe(1);
   });
 
   it('is not overtaken by a rollback while its schema is still at work', async () => {

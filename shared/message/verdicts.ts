@@ -1,0 +1,66 @@
+import type { Catalogue } from './catalogue.ts';
+import type { NewMessage, OutboxRow } from './message.ts';
+import { checkMessage } from './schema.ts';
+import { serialisePayload } from './serialise.ts';
+
+/** Why the message at this place in the list cannot be added. */
+export interface Refusal {
+  readonly error: unknown;
+  readonly index: number;
+}
+
+type Stored = Pick<OutboxRow, 'payload'>;
+
+/**
+ * Validates the messages of one add, in order. Schemas that answer at once run at the call. An async schema may ask a
+ * database or a service, so the messages behind it wait, and run one at a time.
+ */
+export class Verdicts {
+  readonly #catalogue: Catalogue;
+  readonly #waiting = new Map<number, NewMessage>();
+  /** The first verdict that was not an immediate pass. */
+  #open: Promise<Refusal | undefined> | undefined;
+
+  constructor(catalogue: Catalogue) {
+    this.#catalogue = catalogue;
+  }
+
+  ask(given: Pick<NewMessage, 'messageType' | 'payload'>, index: number): void {
+    const message = { ...given } as NewMessage;
+    if (this.#open) this.#waiting.set(index, message);
+    else this.#open = this.#check(message, index);
+  }
+
+  /** @param rows what was serialised at the call */
+  async firstRefusal(rows: readonly Stored[]): Promise<Refusal | undefined> {
+    let refusal = await this.#open;
+    for (const [index, message] of this.#waiting)
+      refusal ??= await this.#check(asAtCall(message, rows[index]), index);
+    return refusal;
+  }
+
+  #check(message: NewMessage, index: number): Promise<Refusal | undefined> | undefined {
+    try {
+      return checkMessage(this.#catalogue, message)?.then(
+        () => undefined,
+        (error: unknown) => ({ error, index }),
+      );
+    } catch (error) {
+      return Promise.resolve({ error, index });
+    }
+  }
+}
+
+/** A schema gets the caller's own payload, unless that has changed since the call. It then gets the one that is stored. */
+function asAtCall(message: NewMessage, row: Stored | undefined): NewMessage {
+  if (row === undefined || serialisesAs(message.payload, row.payload)) return message;
+  return { ...message, payload: JSON.parse(row.payload) };
+}
+
+function serialisesAs(payload: unknown, text: string): boolean {
+  try {
+    return serialisePayload(payload) === text;
+  } catch {
+    return false;
+  }
+}
