@@ -8,6 +8,8 @@ export default defineConfig(({ mode }) => ({
       mode === 'slow'
         ? [...projectsOf(slowFiles), onSqlServer]
         : projectsOf(testFiles.filter((file) => !slowFiles.includes(file))),
+    // Otherwise a module that one project has loaded through Vitest is loaded twice in another.
+    sharedViteServer: false,
     globalSetup: ['test/support/global-folder.ts'],
     // Many tests wait for a lease or a timeout, so it takes four workers to keep two cores busy.
     maxWorkers: 4,

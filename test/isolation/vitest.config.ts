@@ -10,6 +10,8 @@ process.env['RELAYBOX_ISOLATION'] = 'all';
 export default defineConfig({
   test: {
     projects: [...projectsOf(include), ...sqlServer],
+    // Otherwise a module that one project has loaded through Vitest is loaded twice in another.
+    sharedViteServer: false,
     globalSetup: ['test/support/global-folder.ts'],
     // The long locks mostly wait, so the three files run at once.
     maxWorkers: 3,
