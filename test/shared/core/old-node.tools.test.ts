@@ -1,5 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { runInNewContext } from 'node:vm';
+import { transformSync } from 'esbuild';
 import { expect, it } from 'vitest';
 import manifest from '../../../package.json' with { type: 'json' };
 
@@ -21,6 +23,14 @@ it('says once that Node is too old, and still loads', () => {
 
 it('says nothing on Node 22', () => {
   expect(loadOn('22.12.0').stderr).not.toContain('Relaybox');
+});
+
+it('loads in a bundle that runs without Node', () => {
+  const { code } = transformSync(readFileSync('shared/core/old-node.ts', 'utf8'), {
+    loader: 'ts',
+    format: 'iife',
+  });
+  expect(() => runInNewContext(code)).not.toThrow();
 });
 
 it('is the first import of every entry point', () => {
