@@ -1,5 +1,10 @@
 import { InvokeCommand, LambdaClient, type LambdaClientConfig } from '@aws-sdk/client-lambda';
-import { SendMessageCommand, SQSClient } from '@aws-sdk/client-sqs';
+import {
+  GetQueueAttributesCommand,
+  GetQueueUrlCommand,
+  SendMessageCommand,
+  SQSClient,
+} from '@aws-sdk/client-sqs';
 import type { SQSRecord } from 'aws-lambda';
 import { receiveRecords } from '../../shared/host/records.ts';
 import { interruption } from './interruption.ts';
@@ -97,6 +102,20 @@ export class Aws {
   /** Receives a batch, and leaves it on the queue. */
   async receive(url: string): Promise<SQSRecord[]> {
     return await receiveRecords(this.#sqs, { url, arn: '' }, 1, duringStep());
+  }
+
+  async queueUrl(QueueName: string): Promise<string> {
+    const command = new GetQueueUrlCommand({ QueueName });
+    const { QueueUrl = '' } = await this.#sqs.send(command, { abortSignal: duringStep() });
+    return QueueUrl;
+  }
+
+  /** True if no message waits, and none is being handled. */
+  async isEmpty(QueueUrl: string): Promise<boolean> {
+    const command = new GetQueueAttributesCommand({ QueueUrl, AttributeNames: ['All'] });
+    const { Attributes = {} } = await this.#sqs.send(command, { abortSignal: duringStep() });
+    const { ApproximateNumberOfMessages: waiting, ApproximateNumberOfMessagesNotVisible: taken } = Attributes;
+    return waiting === '0' && taken === '0';
   }
 
   /** Calls a service that answers in XML. */

@@ -2,6 +2,7 @@ import { FilteredSubscription } from './filtered/scenario.ts';
 import * as deployments from './scenario/deployments.ts';
 import { BrokenMessages } from './scenario/messages.ts';
 import * as outages from './scenario/outages.ts';
+import * as serverless from './serverless/scenario.ts';
 import * as shipping from './shipping/scenario.ts';
 import { must, type Step } from './steps.ts';
 import type { Trial } from './trial.ts';
@@ -72,6 +73,10 @@ export function scenario(trial: Trial): Step[] {
       SECOND_STACK,
     ),
     step('a second deploy of that stack changes nothing', () => shipping.redeploy(trial), SECOND_STACK),
+
+    step('deploy a Serverless service and the stack beside it', () => serverless.deploy(trial), SECOND_STACK),
+    step("cfn-lint accepts that service's template", () => serverless.checkTemplate(trial), SECOND_STACK),
+    step('its order gets one invoice from two deliveries', () => serverless.invoiceOnce(trial), SECOND_STACK),
   ];
 }
 

@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import type { Aws } from './aws.ts';
+import type { Aws, Fields } from './aws.ts';
 import { Deployment } from './deploy.ts';
 import { Operator } from './operator.ts';
 import { Orders } from './orders.ts';
@@ -11,6 +11,8 @@ import { must } from './steps.ts';
 /** What the steps work with. */
 export interface Trial {
   readonly aws: Aws;
+  readonly programs: Programs;
+  readonly settings: Fields;
   readonly stack: Stack;
   readonly deployment: Deployment;
   readonly operator: Operator;
@@ -26,5 +28,6 @@ export function trialOn({ aws, stackName, settings, database }: Stage, programs:
     must(database !== undefined, 'This step needs a route to the database.');
     return database.pool;
   };
-  return { aws, stack: new Stack(aws, stackName), deployment, operator, orders: new Orders(operator), pool };
+  const stack = new Stack(aws, stackName);
+  return { aws, programs, settings, stack, deployment, operator, orders: new Orders(operator), pool };
 }

@@ -1,27 +1,11 @@
-import { spawnSync } from 'node:child_process';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
 import type { Stack } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { AwsSolutionsChecks } from 'cdk-nag';
 import { expect, test } from 'vitest';
+import { lint } from '../support/cfn-lint.ts';
 import { hostedDatabase, onPausingCluster } from '../support/infra/kinds.ts';
 import { theApp } from '../support/infra/the-app.ts';
-import { pythonEnvironment } from '../support/python.ts';
-
-const cfnLint = join(
-  pythonEnvironment('relaybox-lint', join(import.meta.dirname, 'requirements.txt')),
-  'cfn-lint',
-);
-
-function lint(template: object): string[] {
-  // The CDK makes dependencies explicit even where a reference implies them (W3005).
-  const { stdout } = spawnSync(cfnLint, ['--format', 'json', '--ignore-checks', 'W3005'], {
-    input: JSON.stringify(template),
-    encoding: 'utf8',
-  });
-  const findings: { Rule: { Id: string }; Message: string }[] = JSON.parse(stdout);
-  return findings.map(({ Rule, Message }) => `${Rule.Id} ${Message}`);
-}
 
 const example = { 'relaybox:example': true };
 
@@ -46,4 +30,14 @@ test.each<[string, () => Stack, RegExp?]>([
 test('cfn-lint reports an invalid template', () => {
   const Resources = { Queue: { Type: 'AWS::SQS::Queue', Properties: { NoSuchProperty: 1 } } };
   expect(lint({ Resources })).toContainEqual(expect.stringMatching(/^E3002/));
+});
+
+test('cfn-lint accepts the SAM template in docs/without-cdk.md, with its variables included', () => {
+  const page = readFileSync('docs/without-cdk.md', 'utf8');
+  const template = /^```yaml\n(Transform: AWS::Serverless.*?)^```/ms.exec(page)?.[1] ?? '';
+  expect(template).toContain('ReportBatchItemFailures');
+  // cfn-lint does not run AWS::Include.
+  const included = template.replace(/Fn::Transform: .*AWS::Include.*/, 'RELAYBOX_SCHEMA: relaybox');
+  expect(included).not.toBe(template);
+  expect([...lint(template), ...lint(included)]).toEqual([]);
 });

@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { existsSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** Installs a requirements file into a virtual environment of this name, once. Returns the folder of its programs. */
@@ -9,14 +10,18 @@ export function pythonEnvironment(name: string, requirements: string, python = '
   const wanted = readFileSync(requirements, 'utf8');
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted) return bin;
   rmSync(venv, { recursive: true, force: true });
+  // Two suites may install at once. Each fills a folder of its own, and links it when it is complete.
+  const own = `${venv}-${randomUUID()}`;
   const run = (file: string, ...args: readonly string[]) =>
     execFileSync(file, args, { stdio: ['ignore', 'inherit', 'inherit'], timeout: 300_000 });
   try {
-    run(python, '-m', 'venv', venv);
-    run(join(bin, 'python'), '-m', 'pip', 'install', '--quiet', '--requirement', requirements);
+    run(python, '-m', 'venv', own);
+    run(join(own, 'bin/python'), '-m', 'pip', 'install', '--quiet', '--requirement', requirements);
   } catch (cause) {
     throw new Error(`${requirements} could not be installed. It needs python3 with venv and pip.`, { cause });
   }
-  writeFileSync(stamp, wanted);
+  writeFileSync(join(own, 'requirements.txt'), wanted);
+  symlinkSync(own, `${own}.link`);
+  renameSync(`${own}.link`, venv);
   return bin;
 }

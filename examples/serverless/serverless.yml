@@ -1,0 +1,43 @@
+service: orders
+
+provider:
+  name: aws
+  runtime: nodejs24.x
+  timeout: 30
+  iam:
+    role:
+      managedPolicies:
+        - ${cf:orders-relaybox.ApiPolicy}
+        - ${cf:orders-relaybox.InvoicesPolicy}
+
+package:
+  patterns: ["!**", "dist/**"]
+
+functions:
+  api:
+    handler: dist/place-order.handler
+    environment: ${file(relaybox.cjs):api}
+  invoices:
+    handler: dist/write-invoice.handler
+    environment: ${file(relaybox.cjs):invoices}
+    events:
+      - sqs:
+          arn: !GetAtt Orders.Arn
+          maximumConcurrency: 2
+          # Without this, Lambda deletes the messages that failed.
+          functionResponseType: ReportBatchItemFailures
+
+resources:
+  Resources:
+    Orders:
+      Type: AWS::SQS::Queue
+      Properties:
+        QueueName: ${cf:orders-relaybox.QueueName}
+        VisibilityTimeout: 180
+        RedrivePolicy:
+          deadLetterTargetArn: !GetAtt DeadOrders.Arn
+          maxReceiveCount: 5
+    DeadOrders:
+      Type: AWS::SQS::Queue
+      Properties:
+        MessageRetentionPeriod: 1209600
