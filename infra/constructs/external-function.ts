@@ -63,8 +63,8 @@ export class External extends Construct implements ExternalFunction {
 }
 
 /**
- * Whichever role of this account has the policy. The policy itself is no principal, so a grant to it throws as soon as the
- * CDK wants to name it in a resource's policy, as for an imported queue.
+ * Whichever role of this account has the policy. The policy itself is no principal, so a grant to it throws if a
+ * resource's own policy must name it, as for a wake queue in another account.
  */
 class PolicyHolder extends iam.AccountPrincipal {
   readonly #policy: iam.ManagedPolicy;

@@ -23,7 +23,7 @@ import {
   type RelayboxProps,
 } from '../../../infra/index.ts';
 import { readSettings } from '../../../shared/lambda/settings/environment.ts';
-import { answerOn, databaseIn, findings, newStack } from '../../support/infra/findings.ts';
+import { answerOn, databaseIn, env, findings, newStack } from '../../support/infra/findings.ts';
 import { inline as code } from '../../support/infra/inline.ts';
 import { type Statement, statementsByRole } from '../../support/infra/secured-app.ts';
 
@@ -167,6 +167,17 @@ test("with logins and a customer's key, each kind may read its own secret and se
       Statement: Match.arrayWith([Match.objectLike({ Action: 'kms:Decrypt', Condition: viaSecretsManager })]),
     },
   });
+});
+
+test("a wake queue in another account admits the policy's account", () => {
+  const stack = newStack();
+  const other = new Stack(stack.node.root, 'Other', { env: { ...env, account: '222222222222' } });
+  const props = { queueName: 'wakes', visibilityTimeout: Duration.minutes(6) };
+  const relay = { wakeQueue: new sqs.Queue(other, 'Wakes', props) };
+  const relaybox = new Relaybox(stack, 'Relaybox', { source: 'orders', database: databaseIn(stack), relay });
+  relaybox.addExternalFunction('Api', { kind: 'producer' });
+  const policies = Template.fromStack(other).findResources('AWS::SQS::QueuePolicy');
+  expect(JSON.stringify(policies)).toContain(`${env.account}:root`);
 });
 
 test('the migration creates the login of a kind that only another tool deploys', () => {
