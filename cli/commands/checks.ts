@@ -1,5 +1,6 @@
 import { DatabaseUnavailable } from '../../shared/core/errors.ts';
 import { merged, oneLine, unseenNote } from '../../shared/operations/format.ts';
+import type { DoctorResponse } from '../../shared/operations/responses.ts';
 import type { Cli } from '../command.ts';
 import { duration, type TargetOptions } from '../options.ts';
 import { indent, table, withNote } from '../output.ts';
@@ -42,13 +43,21 @@ async function doctor(target: Target, options: TargetOptions & { verbose?: boole
         `${(severity === 'ok' && todo ? 'NOTE' : severity.toUpperCase()).padEnd(8)} ${checks.join(', ')}: ${oneLine(what)}${todo && `\n${indent(todo, 9)}`}`,
     );
   const passed = answer.findings.filter(({ severity }) => severity === 'ok').length;
-  const verdict = answer.worst === 'ok' ? 'No problems found in the database.' : 'Some checks could not run.';
   lines.push(
     wrong
       ? 'For more on each finding, see docs/commands.md#what-the-doctor-finds'
-      : `${verdict} ${passed} of ${answer.findings.length} checks passed.`,
+      : `${verdictOf(answer)} ${passed} of ${answer.findings.length} checks passed.`,
   );
   return { answer, text: withNote(lines.join('\n'), unseenNote(answer)), finding: wrong };
+}
+
+/** In its first minutes, sharing cannot be told from a rename. It is only a note then, but may already take messages. */
+function verdictOf({ worst, findings }: DoctorResponse): string {
+  if (worst !== 'ok') return 'Some checks could not run.';
+  const mayShare = findings.some(({ check, todo }) => check === 'shared-tables' && todo !== '');
+  return mayShare
+    ? 'If two of these deployments are running, act on the note about shared tables now.'
+    : 'No problems found in the database.';
 }
 
 async function health(

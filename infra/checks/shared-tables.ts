@@ -1,6 +1,9 @@
 import type { DeploymentFacts, LaneFacts, OwnerFacts } from './facts.ts';
 import { pass, type Result, warning } from './finding.ts';
 
+const CONSUMER_ADVICE =
+  'If both should handle every message of a type, it is enough to give one a consumer name (consumer), on its inbox and its handlers. ';
+
 /** A lane's rows have no owner, so the worker that comes first takes them. Sharing can be right, so this never fails. */
 export function checkSharedTables({ owner, sharedLanes }: DeploymentFacts): Result[] {
   if (sharedLanes.length === 0)
@@ -9,10 +12,11 @@ export function checkSharedTables({ owner, sharedLanes }: DeploymentFacts): Resu
     const places = [...Map.groupBy(lanes, placeOf)].map(
       ([place, there]) => `${there.map(nameOf).join(' and ')} in ${place}`,
     );
+    const forReceivers = lanes.some((lane) => 'messageType' in lane) ? CONSUMER_ADVICE : '';
     return warning(
       other.id,
       `${describe(owner)} and ${describe(other)} both serve ${places.join(', and ')}. Each will take the other's messages, and publish or handle them as its own`,
-      'give each service and stage its own schema (tables: { schema }) or its own database (databaseName). If the tables already hold messages, first read docs/guides/several-services.md#shared-tables. If the sharing is intended, accept this finding in both constructs',
+      `give each service and stage its own schema (tables: { schema }) or its own database (databaseName). ${forReceivers}If the tables already hold messages, first read docs/guides/several-services.md#shared-tables. If the sharing is intended, accept this finding in both constructs`,
     );
   });
 }

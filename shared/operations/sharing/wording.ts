@@ -3,6 +3,8 @@ import { duration, laneLabel, oneLine, plural } from '../format.ts';
 import type { LaneName, LaneOwner, LaneStatus } from '../responses.ts';
 
 const ADVICE = 'Give each service and stage a schema or a database of its own.';
+const CONSUMER_ADVICE =
+  'If both should handle every message of a type, it is enough to give one a consumer name, on its inbox and its handlers.';
 const PAGE = 'See docs/guides/several-services.md#shared-tables';
 const MAX_LANES = 5;
 
@@ -14,6 +16,7 @@ export function sharingWarning(lane: string, own: Named, other: Named): string {
     `Another deployment has served this worker's lane ${oneLine(lane, 200)}: ${deploymentLabel(other)}. This worker is ${deploymentLabel(own)}.`,
     "If both are running, or if this database is a copy, this worker takes the other's messages.",
     ADVICE,
+    CONSUMER_ADVICE,
     'After a rename, a restore or a move, ignore this warning.',
     PAGE,
   ].join(' ');
@@ -46,17 +49,18 @@ function noteOn(
   const who = deployments
     .map((each) => `${deploymentLabel(each)}, last seen ${duration(each.lastSeenSeconds)} ago`)
     .join('; ');
+  const advice = lanes.some(({ box }) => box === 'inbox') ? `${ADVICE} ${CONSUMER_ADVICE}` : ADVICE;
   if (overlap) {
     return {
       overlap,
       what: `Several deployments serve ${lanesText(lanes)}, so each takes messages of the others: ${who}.`,
-      todo: `${ADVICE} Then replay the messages that the wrong deployment took. ${PAGE}`,
+      todo: `${advice} Then replay the messages that the wrong deployment took. ${PAGE}`,
     };
   }
   return {
     overlap,
     what: `Several deployments have served ${lanesText(lanes)}: ${who}.`,
-    todo: `After a rename, a restore or a move, there is nothing to do. If both are running, or if this database is a copy, one takes the other's messages. ${ADVICE} ${PAGE}`,
+    todo: `After a rename, a restore or a move, there is nothing to do. If both are running, or if this database is a copy, one takes the other's messages. ${advice} ${PAGE}`,
   };
 }
 

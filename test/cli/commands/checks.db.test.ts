@@ -10,7 +10,9 @@ const db = await engine.createDatabase();
 /** The server answers, but refuses the connection. */
 const refusing = Object.assign(new URL(db.url), { pathname: '/absent' }).href;
 const couldNotRun = { severity: 'unknown', what: 'This check could not run: no connection', todo: '' };
+const sharing = { check: 'shared-tables', severity: 'ok', what: 'Two deployments.', todo: 'Part them.' };
 const lambda = await fakeLambda(async (name, event) => {
+  if (name === 'sharing') return { command: 'doctor', worst: 'ok', findings: [sharing] };
   if (name === 'earlier')
     return { command: 'doctor', worst: 'unknown', findings: [{ check: 'schema', ...couldNotRun }] };
   return await maintainFor(adminEngine)({ settings: readSettings({ RELAYBOX_DATABASE_URL: refusing }) })(
@@ -33,6 +35,13 @@ describe('the doctor prints one line and exits with 3 if it cannot reach the dat
     expect({ code, stdout }).toEqual({ code: 3, stdout: '' });
     expect(stderr.trim().split('\n')).toEqual([expect.stringMatching(cause)]);
   });
+});
+
+it('the doctor does not say that all is well below a note about shared tables', async () => {
+  const { stdout, code } = await cli(['doctor', '--function', 'sharing'], lambda.env);
+  expect(stdout).toMatch(/^NOTE +shared-tables: .*act on the note about shared tables/s);
+  expect(stdout).not.toContain('No problems found');
+  expect(code).toBe(0);
 });
 
 it('a locked table leads to the doctor, which does not advise a migration', async () => {
