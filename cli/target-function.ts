@@ -25,7 +25,7 @@ export async function withFunction<T>(
     // After a `requestTimeout`, the SDK would run the command a second time.
     const abortSignal = AbortSignal.timeout(INVOKE_MS);
     const output = await client.send(command, { abortSignal }).catch((error: unknown) => {
-      throw new FunctionUnreachable(`Could not invoke ${name}: ${errorText(error)}`, { cause: error });
+      throw new FunctionUnreachable(`Could not invoke ${name}: ${reasonOf(error)}`, { cause: error });
     });
     const text = output.Payload?.transformToString() ?? '';
     const answer: unknown = isJson(text) ? JSON.parse(text) : text;
@@ -33,6 +33,14 @@ export async function withFunction<T>(
     throw failure(name, answer);
   };
   return await work(invoke).finally(() => client.destroy());
+}
+
+/** The SDK has no name for an answer that does not come from Lambda's API. */
+function reasonOf(error: unknown): string {
+  const { name, $metadata } = Object(error) as { name?: string; $metadata?: { httpStatusCode?: number } };
+  const status = $metadata?.httpStatusCode;
+  if (!name?.startsWith('Unknown') || (status !== 400 && status !== 404)) return errorText(error);
+  return `the endpoint answered with HTTP ${status}, and does not seem to be Lambda. With "relaybox local", use the --url that it prints instead of --function.`;
 }
 
 /** Restores the error's class, so that the exit code is the same as with `--url`. */

@@ -1,4 +1,5 @@
 import type { Target as EventTarget } from '@aws-sdk/client-eventbridge';
+import { parseObject } from '../shared/message/envelope/json.ts';
 import type { AppDatabase } from './database/database.ts';
 import type { FunctionSpec } from './processes/function-process.ts';
 import type { EventPattern } from './stand-ins/event-pattern.ts';
@@ -21,6 +22,26 @@ export interface App {
   readonly routes: readonly Route[];
   /** What the app has and the laptop does not emulate. */
   readonly skipped: readonly string[];
+}
+
+/** The queues that carry only wakes. Losing those loses nothing, because a sweep finds the work. */
+export function wakeQueuesOf({ functions }: Pick<App, 'functions'>): string[] {
+  const urls = functions.flatMap(({ env }) => {
+    const { prefix, queues } = parseObject(env['RELAYBOX_INBOX_WAKE_QUEUES'] ?? '') ?? {};
+    return [
+      env['RELAYBOX_WAKE_QUEUE_URL'],
+      ...Object.values(parseObject(env['RELAYBOX_INBOX_WAKE_QUEUE_URLS'] ?? '') ?? {}),
+      ...Object.keys(queues ?? {}).map((suffix) => `${prefix}${suffix}`),
+    ];
+  });
+  return urls.flatMap((url) => (typeof url === 'string' ? url.slice(url.lastIndexOf('/') + 1) : []));
+}
+
+/** The names of the functions that a relay's wake queue triggers. */
+export function relaysOf({ functions, pollers }: App): string[] {
+  const wakesRelay = (queue: string): boolean =>
+    functions.some(({ env }) => env['RELAYBOX_WAKE_QUEUE_URL']?.endsWith(`/${queue}`));
+  return pollers.filter(({ queue }) => wakesRelay(queue)).map(({ functionName }) => functionName);
 }
 
 /** A queue or topic, with attributes as AWS's API takes them. */

@@ -1,6 +1,8 @@
-import { withoutSecrets } from '../shared/core/secrets.ts';
-import { shellQuote } from '../shared/operations/format.ts';
+import { oneLine } from '../shared/operations/format.ts';
+import type { App } from './app.ts';
+import { commandFor, type Given, HIDDEN_PASSWORD, shownUrl } from './commands.ts';
 import type { LocalDatabase } from './database/app-databases.ts';
+import { otherDatabases } from './other-databases.ts';
 import type { LocalSystem } from './system.ts';
 
 /** The addresses as one line of JSON. */
@@ -8,7 +10,11 @@ export function addresses({ app, databaseUrl, databases = [], http, endpoints, s
   return JSON.stringify({
     http: http.url,
     database: databaseUrl,
-    databases: databases.map(({ name, url, services }) => ({ name, url, services })),
+    databases: databases.map(({ name, url, services }) => ({
+      name,
+      url,
+      services: services.map(({ source, stack, schema }) => ({ source, stack, schema })),
+    })),
     sqs: endpoints.sqs,
     queues: Object.fromEntries(app.queues.map(({ name }) => [name, sqs.queue(name).url])),
     eventBridge: endpoints.eventBridge,
@@ -18,17 +24,8 @@ export function addresses({ app, databaseUrl, databases = [], http, endpoints, s
 }
 
 /** What runs, where, and what to try first. */
-export function introduction(
-  { app, databases = [], http, endpoints }: LocalSystem,
-  given: {
-    readonly app?: string | undefined;
-    readonly url?: string;
-    readonly localstack?: string | undefined;
-  },
-): string {
-  const shown = databases.map((database) =>
-    given.url === undefined ? database : { ...database, url: withoutSecrets(database.url) },
-  );
+export function introduction({ app, databases = [], http, endpoints }: LocalSystem, given: Given): string {
+  const shown = databases.map((database) => ({ ...database, url: shownUrl(database.url, given) }));
   const routes = app.routes.filter(({ unlisted }) => !unlisted);
   const rows = {
     database: shown.map(({ url, services }) =>
@@ -46,30 +43,60 @@ export function introduction(
   const table = Object.entries(rows).flatMap(([title, lines]) =>
     lines.map((line, index) => `  ${(index === 0 ? title : '').padEnd(14)}${line}`),
   );
-  const example = given.app === undefined;
-  return `
-Relaybox is running on this machine.
+  const hasPassword = shown.some(({ url }) => url.includes(`${HIDDEN_PASSWORD}@`));
+  const others = otherDatabases(
+    app.functions,
+    databases.map(({ url }) => url),
+  );
+  const paragraphs = [
+    'Relaybox is running on this machine.',
+    table.join('\n'),
+    ...firstCall(app, http.url, given),
+    `To see what happened, run this in a second terminal${hasPassword ? `, with your password for ${HIDDEN_PASSWORD}` : ''} (other commands, such as failed, show and requeue, take the same --url):`,
+    consoleCommands(databases, given).join('\n'),
+    // The full warning came before the first function ran, and the table has pushed it off the screen.
+    ...(others.length > 0
+      ? [`WARNING: Another database is in use, as explained above. ${others.join('; ')}`]
+      : []),
+    whatStays(given, databases.length),
+  ];
+  return `\n${paragraphs.join('\n\n')}\n`;
+}
 
-${table.join('\n')}
-
-${example ? 'Place an order:' : 'To invoke a function, type its name and an event here, or run:'}
-
-  curl -s ${http.url}${example ? `/orders -d '{"customer":"ada","item":"lamp","amountCents":1200}'` : "/invoke/<function> -d '{}'"}
-
-To see what happened, run this in a second terminal (other commands, such as failed, show and requeue, take the same --url):
-
-${consoleCommands(example ? 'npm run relaybox --' : 'npx relaybox', shown).join('\n')}
-
-${given.localstack ? 'Ctrl-C stops the app. Its queues, topics and buses stay on LocalStack.' : 'Ctrl-C stops everything and leaves nothing behind.'}
-`;
+/** A function of the user's may do anything with a made-up event, so the example asks Relaybox's for the status. */
+function firstCall({ functions }: App, http: string, given: Given): string[] {
+  if (given.app === undefined)
+    return [
+      'Place an order:',
+      `  curl -s ${http}/orders -d '{"customer":"ada","item":"lamp","amountCents":1200}'`,
+    ];
+  const maintain = functions.find(
+    ({ name, env }) => name.includes('MaintainFunction') && env['RELAYBOX_SOURCE'],
+  );
+  const example = maintain ?? functions[0];
+  if (example === undefined) return [];
+  return [
+    'To invoke a function, type its name and an event here, or post the event to its name, as in:',
+    `  curl -s ${http}/invoke/${example.name} -d '${maintain ? '{"command":"status"}' : '{}'}'`,
+  ];
 }
 
 /** One command for each service. If there are several, a comment names each. */
-function consoleCommands(program: string, databases: readonly LocalDatabase[]): string[] {
+function consoleCommands(databases: readonly LocalDatabase[], given: Given): string[] {
   const services = databases.flatMap(({ url, services }) => services.map((service) => ({ ...service, url })));
-  if (services.length === 0) return databases.map(({ url }) => `  ${program} console --url ${url}`);
-  return services.flatMap(({ url, schema, source, stack }) => [
-    ...(services.length > 1 ? [`  # ${source}, in ${stack}`] : []),
-    `  ${program} console --url ${url}${schema === undefined ? '' : ` --schema ${shellQuote(schema)}`}`,
+  if (services.length === 0) return databases.map(({ url }) => `  ${commandFor(given, 'console', url)}`);
+  return services.flatMap((service) => [
+    ...(services.length > 1 ? [`  # ${oneLine(service.source)}, in ${service.stack}`] : []),
+    `  ${commandFor(given, 'console', service.url, service)}`,
   ]);
+}
+
+function whatStays({ url, localstack }: Given, databases: number): string {
+  const stay = databases === 1 ? 'The database stays' : 'The databases stay';
+  if (localstack !== undefined) {
+    const data = url === undefined ? '' : ` ${stay} too.`;
+    return `Ctrl-C stops the app. Its queues, topics and buses stay on LocalStack.${data}`;
+  }
+  if (url === undefined) return 'Ctrl-C stops everything and leaves nothing behind.';
+  return `Ctrl-C stops everything. ${stay}, but the queues do not.`;
 }

@@ -7,17 +7,20 @@ import { createInterface } from 'node:readline';
 import { UsageError } from '../shared/core/errors.ts';
 import { engineOf, readApp } from './assembly/read-app.ts';
 import { readStacks } from './assembly/stacks.ts';
+import { synthWarnings } from './assembly/warnings.ts';
 import { synthesise, watchApp } from './assembly/watch.ts';
-import { startBrokers } from './brokers/built-in.ts';
+import { isBuiltIn, startBrokers } from './brokers/built-in.ts';
 import { connectLocalStack } from './brokers/localstack.ts';
 import { Cleanup } from './cleanup.ts';
 import { AppDatabases } from './database/app-databases.ts';
 import { exampleApp, exampleTables } from './example.ts';
 import { closeNow, listenOnLoopback } from './http.ts';
 import { addresses, introduction } from './introduction.ts';
+import { drain, leftovers } from './leftovers.ts';
 import { Narrator } from './narrator.ts';
+import { otherDatabases, otherDatabasesWarning } from './other-databases.ts';
 import { untilStopped } from './stop-signals.ts';
-import { deploy } from './system.ts';
+import { deploy, type LocalSystem } from './system.ts';
 
 /** The options of `relaybox local`. Its help explains them. */
 export interface LocalOptions {
@@ -54,21 +57,34 @@ async function start(cleanup: Cleanup, options: LocalOptions, say: (line: string
   const brokers = await (localstack === undefined
     ? startBrokers(cleanup, (event) => narrator.event(event))
     : connectLocalStack(cleanup, localstack));
+  const inherited = shellEndpoints(options, say);
   if (app !== undefined && options.synthFirst) await synthesise(cleanup, { app, synth: options.synth, say });
   say('Starting the database and the functions …');
   // The databases stop last, although a reload can add one after the functions have started.
   const databaseCleanup = new Cleanup();
   cleanup.defer(() => databaseCleanup.run());
-  const appDatabases = databasesFor(databaseCleanup, options);
+  const appDatabases = databasesFor(databaseCleanup, options, say);
   const scratch = scratchFolder(cleanup);
 
   let deployment = new Cleanup();
-  cleanup.defer(() => deployment.run());
+  let system: LocalSystem | undefined;
+  cleanup.defer(async () => {
+    const losesQueues = options.url !== undefined && isBuiltIn(brokers);
+    if (!system || !losesQueues) return await deployment.run();
+    await drain(system, brokers.sqs, say).finally(() => deployment.run());
+    for (const line of await leftovers(system, brokers.sqs, options)) say(line);
+  });
   const load = async () => {
     const site = { sqsUrl: brokers.endpoints.sqs, shared: localstack !== undefined };
     const next = app === undefined ? exampleApp(site.sqsUrl) : readApp(readStacks(app), site, scratch);
+    if (app !== undefined) for (const warning of synthWarnings(app)) say(warning);
     const databases = await appDatabases.open(next.databases);
-    const platform = { ...brokers, databases, databaseUrl: databases[0]?.url ?? '' };
+    const others = otherDatabases(
+      next.functions,
+      databases.map(({ url }) => url),
+    );
+    if (others.length > 0) say(otherDatabasesWarning(others));
+    const platform = { ...brokers, inherited, databases, databaseUrl: databases[0]?.url ?? '' };
     await deployment.run();
     deployment = new Cleanup();
     return await deploy(deployment, platform, next, {
@@ -77,25 +93,46 @@ async function start(cleanup: Cleanup, options: LocalOptions, say: (line: string
       onInvocation: (report) => narrator.invocation(report),
     });
   };
-  let system = await load();
+  system = await load();
   httpPort = Number(new URL(system.http.url).port);
   const reload = async () => {
     system = await load();
     say('Reloaded. The contents of the database and the queues were preserved.');
   };
   if (app !== undefined && options.watch) await watchApp(cleanup, { app, synth: options.synth, reload, say });
-  if (process.stdin.isTTY) invokeFromTerminal((name, event) => system.host.invoke(name, event), say);
+  if (process.stdin.isTTY)
+    invokeFromTerminal(async (name, event) => await system?.host.invoke(name, event), say);
   console.log(options.json ? addresses(system) : introduction(system, options));
 }
 
-function databasesFor(cleanup: Cleanup, { app, url, migrations = [] }: LocalOptions): AppDatabases {
+function databasesFor(
+  cleanup: Cleanup,
+  { app, url, migrations = [] }: LocalOptions,
+  say: (line: string) => void,
+): AppDatabases {
   if (app !== undefined)
-    return new AppDatabases(cleanup, { engine: engineOf(readStacks(app)), url, migrations });
+    return new AppDatabases(cleanup, { engine: engineOf(readStacks(app)), url, migrations, say });
   return new AppDatabases(cleanup, {
     engine: 'postgres',
     url,
     migrations: [exampleTables('postgres'), ...migrations],
+    say,
   });
+}
+
+/** The shell's addresses of other emulators, such as `AWS_ENDPOINT_URL_DYNAMODB`. LocalStack serves those itself. */
+function shellEndpoints({ localstack }: LocalOptions, say: (line: string) => void): Record<string, string> {
+  const endpoints = Object.entries(process.env).flatMap(([name, value]): [string, string][] =>
+    value && /^AWS_ENDPOINT_URL_(?!SQS$|SNS$|EVENTBRIDGE$)/.test(name) ? [[name, value]] : [],
+  );
+  if (localstack === undefined) return Object.fromEntries(endpoints);
+  for (const [name, value] of endpoints) {
+    if (URL.parse(value)?.origin !== localstack)
+      say(
+        `The functions call LocalStack, and ignore the shell's ${name}. To use it, set it on the function.`,
+      );
+  }
+  return {};
 }
 
 function scratchFolder(cleanup: Cleanup): string {

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { App } from './app.ts';
+import { type App, relaysOf, wakeQueuesOf } from './app.ts';
 import { type Brokers, deliver, provision } from './brokers/brokers.ts';
 import type { Cleanup } from './cleanup.ts';
 import type { LocalDatabase } from './database/app-databases.ts';
@@ -14,6 +14,8 @@ export interface Platform extends Brokers {
   /** For each function that `databases` does not list. */
   readonly databaseUrl: string;
   readonly databases?: readonly LocalDatabase[];
+  /** Variables for each function that does not set them itself. */
+  readonly inherited?: Readonly<Record<string, string>>;
 }
 
 export interface SystemOptions extends HostOptions {
@@ -28,6 +30,8 @@ export type LocalSystem<On extends Platform = Platform> = On & {
   readonly app: App;
   readonly http: HttpTrigger;
   readonly host: FunctionHost;
+  /** Stops HTTP, the schedules, the wakes and the relays. The readers of the other queues go on. */
+  stopSending(): Promise<void>;
 };
 
 /** Starts an app. Each part registers with `cleanup` as it starts, so run that even if this rejects. */
@@ -41,28 +45,39 @@ export async function deploy<On extends Platform>(
   cleanup.defer(() => host.stop());
   await Promise.all(
     app.functions.map((spec) =>
-      host.add({ ...spec, env: { ...spec.env, ...variables(platform, spec.name) } }),
+      host.add({ ...spec, env: { ...platform.inherited, ...spec.env, ...variables(platform, spec.name) } }),
     ),
   );
   const wiring = { cleanup, brokers: platform, host };
   await provision(wiring, app);
   for (const name of app.atDeploy) await host.invoke(name, {});
 
-  const triggers: { stop(): Promise<void> }[] = [];
+  const wakeQueues = wakeQueuesOf(app);
+  const readers: QueueTrigger[] = [];
+  const wakers: QueueTrigger[] = [];
+  const schedules: Schedule[] = [];
   // The host stops with its triggers, or they would wait out a long invocation.
-  cleanup.defer(() => Promise.all([...triggers, host].map((part) => part.stop())));
+  cleanup.defer(() => Promise.all([...readers, ...wakers, ...schedules, host].map((part) => part.stop())));
   for (const { queue, ...poller } of app.pollers) {
     const source = { queue: platform.sqs.queue(queue), endpoint: platform.endpoints.sqs };
-    triggers.push(new QueueTrigger({ host, ...poller, ...source, ...options.deliveries?.[queue] }));
+    const trigger = new QueueTrigger({ host, ...poller, ...source, ...options.deliveries?.[queue] });
+    (wakeQueues.includes(queue) ? wakers : readers).push(trigger);
   }
   for (const schedule of app.schedules) {
     const event = () =>
       eventText(randomUUID(), { Source: 'aws.events', DetailType: 'Scheduled Event', Detail: '{}' });
-    triggers.push(new Schedule(schedule, () => deliver(wiring, schedule.target, event())));
+    schedules.push(new Schedule(schedule, () => deliver(wiring, schedule.target, event())));
   }
   const http = await startHttpTrigger({ host, routes: app.routes, port: options.httpPort ?? 0 });
   cleanup.defer(() => http.stop());
-  return { ...platform, app, http, host };
+
+  async function stopSending(): Promise<void> {
+    // What runs may finish. The cleanup ends it otherwise, and waits for that.
+    for (const trigger of [...schedules, ...wakers]) void trigger.stop();
+    // A relay would go on until its outbox is empty.
+    await Promise.all([http.stop(), ...relaysOf(app).map((name) => host.stopFunction(name))]);
+  }
+  return { ...platform, app, http, host, stopSending };
 }
 
 function variables(

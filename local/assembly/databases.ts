@@ -11,6 +11,8 @@ interface Client {
   readonly source: string | undefined;
   readonly serviceName: string | undefined;
   readonly schema: string | undefined;
+  readonly outboxTable: string | undefined;
+  readonly inboxTable: string | undefined;
   readonly server: string | undefined;
   readonly database: string | undefined;
 }
@@ -48,6 +50,8 @@ function clientOf({ name, stack, properties }: Resource, resources: readonly Res
     source: env['RELAYBOX_SOURCE'],
     serviceName: env['POWERTOOLS_SERVICE_NAME'],
     schema: env['RELAYBOX_SCHEMA'],
+    outboxTable: env['RELAYBOX_OUTBOX_TABLE'],
+    inboxTable: env['RELAYBOX_INBOX_TABLE'],
     server: host && (rdsServer(host, resources) ?? `${host.toLowerCase()}:${field('port')}`),
     database: field('database') ?? URL.parse(env['RELAYBOX_DATABASE_URL'] ?? '')?.pathname.slice(1),
   };
@@ -90,6 +94,12 @@ function closestGroup(client: Client, groups: readonly Worker[][]): Worker[] | u
 }
 
 function servicesOf(workers: readonly Worker[]): AppDatabase['services'] {
-  const services = workers.map(({ source, stack, schema }) => ({ source, stack, schema }));
+  const services = workers.map(({ source, stack, schema, outboxTable, inboxTable }) => ({
+    source,
+    stack,
+    schema,
+    outboxTable,
+    inboxTable,
+  }));
   return [...new Map(services.map((service) => [JSON.stringify(service), service])).values()];
 }

@@ -69,6 +69,12 @@ export async function deliver(
   }
 }
 
+const HIDDEN_PREFIX = 'relaybox-local-';
+
+export function isHiddenQueue(name: string): boolean {
+  return name.startsWith(HIDDEN_PREFIX);
+}
+
 /**
  * A queue that stands in for a function, because the brokers cannot invoke ours. Its name depends only on `owner`, so
  * the next start finds it again.
@@ -78,7 +84,7 @@ export async function hiddenQueue(
   owner: string,
   receive: (body: string) => Promise<unknown>,
 ): Promise<LocalQueue> {
-  const name = `relaybox-local-${createHash('sha256').update(owner).digest('hex').slice(0, 16)}`;
+  const name = `${HIDDEN_PREFIX}${createHash('sha256').update(owner).digest('hex').slice(0, 16)}`;
   await brokers.sqs.putQueue(name, {});
   const invoke = async (_: string, event: unknown): Promise<void> => {
     // The host reports a function's failure.

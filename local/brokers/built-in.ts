@@ -12,6 +12,10 @@ export interface BuiltInBrokers extends Brokers {
   readonly gates: { readonly sqs: FaultGate; readonly eventBridge: FaultGate };
 }
 
+export function isBuiltIn(brokers: Brokers): brokers is BuiltInBrokers {
+  return 'gates' in brokers;
+}
+
 /** Starts SQS, SNS and EventBridge on loopback. */
 export async function startBrokers(
   cleanup: Cleanup,

@@ -2,7 +2,14 @@ import { createHash } from 'node:crypto';
 import { errorText } from '../../shared/core/error-text.ts';
 import { warnOnce } from '../../shared/core/warn.ts';
 import type { Cleanup } from '../cleanup.ts';
-import { type AppDatabase, createDatabase, type EngineName, openDatabase, query } from './database.ts';
+import {
+  type AppDatabase,
+  createDatabase,
+  type EngineName,
+  hasTables,
+  openDatabase,
+  query,
+} from './database.ts';
 import { pathsFor, readMigrationPaths } from './migration-paths.ts';
 import { migrate } from './migrations.ts';
 
@@ -17,17 +24,12 @@ export interface AppDatabasesOptions {
   readonly url: string | undefined;
   /** The values of `--migrations`. */
   readonly migrations: readonly string[];
+  readonly say: (line: string) => void;
 }
 
-const CATALOG = {
-  postgres: {
-    databases: 'SELECT datname AS name FROM pg_database',
-    tables: "SELECT 1 FROM pg_tables WHERE schemaname NOT IN ('pg_catalog', 'information_schema')",
-  },
-  sqlserver: {
-    databases: 'SELECT name FROM sys.databases',
-    tables: 'SELECT 1 AS found FROM sys.tables WHERE is_ms_shipped = 0',
-  },
+const DATABASES = {
+  postgres: 'SELECT datname AS name FROM pg_database',
+  sqlserver: 'SELECT name FROM sys.databases',
 } as const;
 
 /**
@@ -48,39 +50,51 @@ export class AppDatabases {
 
   /** Creates the databases that are new, and runs their migration files. */
   async open(databases: readonly AppDatabase[]): Promise<LocalDatabase[]> {
-    const { engine, url, migrations } = this.#options;
+    const { engine, url, migrations, say } = this.#options;
     const paths = readMigrationPaths(migrations, databases);
     this.#main ??= url === undefined ? openDatabase(this.#cleanup, engine) : Promise.resolve(url);
     const main = await this.#main;
+    const existing = await query(engine, main, DATABASES[engine]).then(
+      (rows) => rows.map(({ name }) => String(name)),
+      // An app with one database runs without the list. If the server is down, its migration says so.
+      (error: unknown) => (databases.length === 1 ? [] : Promise.reject(error)),
+    );
     const opened: LocalDatabase[] = [];
     for (const database of databases) {
-      const id = idOf(database);
-      const before = this.#opened.find((other) => idOf(other) === id);
-      const found = before?.url ?? (databases.length === 1 ? main : await this.#beside(main, id));
+      const ids = idsOf(database);
+      const before = this.#openedAs(ids, opened);
+      const found = before?.url ?? (databases.length === 1 ? main : await this.#beside(main, ids, existing));
       opened.push({ ...database, url: found });
     }
+    for (const line of leftBehind(main, existing, opened, url !== undefined)) say(line);
     for (const [at, sharing] of Map.groupBy(opened, (database) => database.url)) {
       if (sharing.length > 1) warnOfSharing(sharing);
-      if (!this.#migrated.has(at)) await migrate(at, engine, pathsFor(sharing, paths));
+      if (!this.#migrated.has(at)) await migrate(at, engine, pathsFor(sharing, paths), say);
       this.#migrated.add(at);
     }
     this.#opened = opened;
     return opened;
   }
 
+  /** The database before a reload. If the reload has split it, only the first part keeps it. */
+  #openedAs(ids: readonly string[], taken: readonly LocalDatabase[]): LocalDatabase | undefined {
+    const before = this.#opened.find((other) => idsOf(other).some((id) => ids.includes(id)));
+    return taken.some(({ url }) => url === before?.url) ? undefined : before;
+  }
+
   /** Falls back to the user's main database if that has tables, which may be the app's, or if no other can be made. */
-  async #beside(main: string, id: string): Promise<string> {
+  async #beside(main: string, ids: readonly string[], existing: readonly string[]): Promise<string> {
     const { engine, url } = this.#options;
-    const name = `${plain(new URL(main).pathname.slice(1))}_${id}`;
-    const existing = await query(engine, main, CATALOG[engine].databases);
-    if (existing.some((row) => row['name'] === name))
-      return Object.assign(new URL(main), { pathname: name }).href;
+    const names = ids.map((id) => `${plain(nameAt(main))}_${id}`);
+    const found = names.find((name) => existing.includes(name));
+    if (found !== undefined) return Object.assign(new URL(main), { pathname: found }).href;
+    const [name = ''] = names;
     if (url === undefined) {
       const created = await createDatabase(engine, main, name);
       this.#cleanup.defer(created.drop);
       return created.url;
     }
-    if ((await query(engine, main, CATALOG[engine].tables)).length > 0) return main;
+    if (await hasTables(engine, main)) return main;
     try {
       return (await createDatabase(engine, main, name)).url;
     } catch (error) {
@@ -90,10 +104,42 @@ export class AppDatabases {
   }
 }
 
-/** Stays the same when other services and stages are added. The server is left out, because its local name does not. */
-function idOf({ name, services }: AppDatabase): string {
-  const [first = ''] = services.map(({ stack, source }) => `${stack}/${source}`).sort();
-  return `${plain(name)}_${createHash('sha256').update(`${first}/${name}`).digest('hex').slice(0, 6)}`;
+/**
+ * One for each service, so the database is found again when another joins it. A new database is named after the first.
+ * The server is left out, because its local name changes when other stages are added.
+ */
+function idsOf({ name, services }: AppDatabase): string[] {
+  const owners = services.map(({ stack, source }) => `${stack}/${source}`).sort();
+  return (owners.length > 0 ? owners : ['']).map(
+    (owner) => `${plain(name)}_${createHash('sha256').update(`${owner}/${name}`).digest('hex').slice(0, 6)}`,
+  );
+}
+
+/**
+ * Names the databases that an earlier version of the app used under one of today's names. They are not taken over,
+ * because they may belong to another stage, which is not in this synth.
+ */
+function leftBehind(
+  main: string,
+  existing: readonly string[],
+  opened: readonly LocalDatabase[],
+  isKept: boolean,
+): string[] {
+  const unused = existing.filter((name) => !opened.some(({ url }) => nameAt(url) === name));
+  return [...Map.groupBy(opened, ({ name }) => plain(name))].flatMap(([name, namesakes]) => {
+    const pattern = new RegExp(`^${plain(nameAt(main))}_${name}_[\\da-f]{6}$`);
+    const left = unused.filter((other) => pattern.test(other));
+    if (left.length === 0) return [];
+    const now = namesakes.map(({ url }) => nameAt(url)).join(' and ');
+    const what = `WARNING: The app runs on ${now}, and no longer on ${left.join(' or ')}, which keeps its rows and its pending messages. This happens when a stack, a source or the number of databases changes.`;
+    const todo =
+      'To go on with the old data, stop the app, and give the old database the name of the one that replaced it. If you do not need it, drop it.';
+    return isKept ? `${what}\n${todo}` : what;
+  });
+}
+
+function nameAt(url: string): string {
+  return URL.parse(url)?.pathname.slice(1) ?? '';
 }
 
 /** Needs no quotes, and two of these fit into PostgreSQL's 63 bytes. */

@@ -24,6 +24,8 @@ export interface Service {
   readonly source: string;
   readonly stack: string;
   readonly schema: string | undefined;
+  readonly outboxTable?: string | undefined;
+  readonly inboxTable?: string | undefined;
 }
 
 /**
@@ -75,6 +77,15 @@ export async function runSqlFiles(url: string, engine: EngineName, paths: readon
       throw new UsageError(errorText(Object(error).message));
     });
   }
+}
+
+const TABLES = {
+  postgres: "SELECT 1 FROM pg_tables WHERE schemaname NOT IN ('pg_catalog', 'information_schema')",
+  sqlserver: 'SELECT 1 AS found FROM sys.tables WHERE is_ms_shipped = 0',
+} as const;
+
+export async function hasTables(engine: EngineName, url: string): Promise<boolean> {
+  return (await query(engine, url, TABLES[engine])).length > 0;
 }
 
 /** Runs SQL on a connection of its own. */

@@ -4,10 +4,11 @@ import { UsageError } from '../../shared/core/errors.ts';
 import { withoutBom } from '../../shared/core/outside-text.ts';
 import { dialectOf } from '../../shared/testing/database.ts';
 import type { Dialect } from '../../shared/testing/dialect.ts';
-import { runScript, type Script } from '../../shared/testing/migrations/run.ts';
+import { runScript, type Script, scriptsAt } from '../../shared/testing/migrations/run.ts';
 import { type ScriptSyntax, type Step, stepsOf } from '../../shared/testing/migrations/script.ts';
-import { type EngineName, runSqlFiles } from './database.ts';
+import { type EngineName, hasTables, runSqlFiles } from './database.ts';
 import { entriesAt, pendingOf, record } from './history.ts';
+import { COPY_SEQUENCES, keepingSequences } from './sequences.ts';
 
 /** PostgreSQL's codes for a table, column, schema, function or other object that exists already. */
 const DUPLICATE = ['42P07', '42701', '42P06', '42723', '42710'];
@@ -24,14 +25,39 @@ const CONCURRENTLY = /(?<=^(?:create|create\s+unique|drop)\s+index\s+)concurrent
 const ROLE_CHANGE = /\b(?:create|drop)\s+(?:role|group|user(?!\s+mapping\b))\b/i;
 /** Each file expects a session of its own. */
 const RESET_SESSION = 'RESET SESSION AUTHORIZATION; RESET ROLE; RESET ALL; DISCARD TEMP; DEALLOCATE ALL';
+const LEAVE_OUT =
+  '\nIf one of them must change your data only once, leave it out of --migrations from now on.';
 
-/** Runs all files if they can be repeated, as a script that resets test data can. Otherwise it runs only the new ones. */
-export async function migrate(url: string, engine: EngineName, paths: readonly string[]): Promise<void> {
-  if (engine !== 'postgres') return await runSqlFiles(url, engine, paths);
+/**
+ * Runs all files if they can be repeated, as a script that resets test data can. Otherwise it runs only the new ones.
+ * Unless the database is empty, it first names the files that it runs.
+ */
+export async function migrate(
+  url: string,
+  engine: EngineName,
+  paths: readonly string[],
+  say: (line: string) => void,
+): Promise<void> {
+  if (paths.length === 0) return;
+  // If the database is down, the first file says so.
+  const inUse = await hasTables(engine, url).catch(() => false);
+  const announce = (why: string, scripts: readonly Script[], advice = ''): void => {
+    if (!inUse || scripts.length === 0) return;
+    const database = URL.parse(url)?.pathname.slice(1);
+    say(`On the database ${database}, ${why}: ${scripts.map(({ name }) => name).join(', ')}${advice}`);
+  };
+  if (engine !== 'postgres') {
+    announce('every file runs at every start', paths.flatMap(scriptsAt), LEAVE_OUT);
+    return await runSqlFiles(url, engine, paths);
+  }
   const dialect = await dialectOf(`${engine}:`);
   const entries = paths.flatMap(entriesAt);
   const pending = await pendingOf(url, entries);
-  if (pending.length < entries.length && (await canRepeat(dialect, url, entries))) {
+  const recorded = entries.filter((entry) => !pending.includes(entry));
+  const repeat = recorded.length > 0 && (await keepingSequences(url, () => canRepeat(dialect, url, entries)));
+  announce('these new or changed files run', pending);
+  if (repeat) {
+    announce('these files run again, because none of them fails when it is repeated', recorded, LEAVE_OUT);
     for (const entry of entries) await runFile(dialect, url, entry);
     // A reset may have dropped the history too.
     for (const entry of await pendingOf(url, entries)) await record(url, entry);
@@ -80,6 +106,7 @@ async function canRepeat(dialect: Dialect, url: string, scripts: readonly Script
     await dialect.inSession(url, async (run) => {
       let incomplete = false;
       await run('BEGIN');
+      await run(COPY_SEQUENCES);
       for (const step of steps) {
         await run('SAVEPOINT trial');
         try {

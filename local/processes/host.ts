@@ -57,6 +57,16 @@ export class FunctionHost {
     return found !== undefined;
   }
 
+  /** True while any function runs an event. */
+  isBusy(): boolean {
+    return [...this.#functions.values()].some((hosted) => hosted.isBusy());
+  }
+
+  /** Ends one function's processes for good. */
+  async stopFunction(name: string): Promise<void> {
+    await this.#get(name).stop();
+  }
+
   /** Ends every process. Events that still run fail. */
   async stop(): Promise<void> {
     await Promise.all([...this.#functions.values()].map((hosted) => hosted.stop()));
@@ -113,6 +123,10 @@ class HostedFunction {
     } finally {
       this.#giveBack(sandbox);
     }
+  }
+
+  isBusy(): boolean {
+    return this.#busy.size > 0;
   }
 
   living(): readonly FunctionProcess[] {

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import type { SqsRecord } from '../../shared/message/envelope/record.ts';
 
 /** A queue of the local SQS. */
 export interface LocalQueue {
@@ -39,6 +40,10 @@ export interface LocalSqs extends Queues {
   depth(queue: LocalQueue): Promise<QueueDepth>;
   /** Peeks at the bodies in the queue, in any state. */
   bodies(queue: LocalQueue): Promise<readonly string[]>;
+  /** Peeks at the messages in the queue, in any state. */
+  records(queue: LocalQueue): Promise<readonly SqsRecord[]>;
+  /** The names of the queues that hold a message, in any state. */
+  filled(): Promise<readonly string[]>;
   stop(): Promise<void>;
 }
 
@@ -80,6 +85,8 @@ export async function startSqs(): Promise<LocalSqs> {
   // An optional peer, which a run on LocalStack does not need.
   const { buildApp } = await import('fauxqs');
   const app = buildApp({ logger: false, defaultRegion: localAws.region });
+  // The emulator would take an invocation for an upload to S3, and report success.
+  app.post('/2015-03-31/functions/*', (_, reply) => reply.code(404).send({ message: 'Lambda is not here.' }));
   const endpoint = await app.listen({ host: '127.0.0.1', port: 0 });
 
   async function call(action: string, body: unknown): Promise<void> {
@@ -96,6 +103,11 @@ export async function startSqs(): Promise<LocalSqs> {
     const response = await app.inject({ method: 'GET', url: `/_fauxqs/queues/${queue.name}` });
     if (response.statusCode !== 200) throw new Error(`there is no queue named ${queue.name}`);
     return response.json<{ messages: Inspection }>().messages;
+  }
+
+  async function records(queue: LocalQueue): Promise<SqsRecord[]> {
+    const { ready, delayed, inflight } = await inspect(queue);
+    return [...ready, ...delayed, ...inflight.map(({ message }) => message)].map(recordOf);
   }
 
   const queue = (name: string) => queueAt(endpoint, name);
@@ -122,15 +134,41 @@ export async function startSqs(): Promise<LocalSqs> {
       const { ready, delayed, inflight } = await inspect(queue);
       return { ready: ready.length, delayed: delayed.length, inFlight: inflight.length };
     },
-    async bodies(queue) {
-      const { ready, delayed, inflight } = await inspect(queue);
-      return [...ready, ...delayed, ...inflight.map(({ message }) => message)].map(({ body }) => body);
+    bodies: async (queue) => (await records(queue)).map(({ body }) => body),
+    records,
+    async filled() {
+      const response = await app.inject({ method: 'GET', url: '/_fauxqs/queues' });
+      const holdsAny = (one: Counts): boolean =>
+        one.approximateMessageCount + one.approximateInflightCount + one.approximateDelayedCount > 0;
+      return response
+        .json<Counts[]>()
+        .filter(holdsAny)
+        .map(({ name }) => name);
     },
     stop: () => app.close(),
   };
 }
 
+/** A queue, as the emulator lists it. */
+interface Counts extends Readonly<Record<`approximate${'Message' | 'Inflight' | 'Delayed'}Count`, number>> {
+  readonly name: string;
+}
+
 /** A queue's messages, as the emulator's inspection endpoint lists them. */
-interface Inspection extends Record<'ready' | 'delayed', { body: string }[]> {
-  readonly inflight: { message: { body: string } }[];
+interface Inspection extends Record<'ready' | 'delayed', Stored[]> {
+  readonly inflight: { message: Stored }[];
+}
+
+interface Stored {
+  readonly messageId: string;
+  readonly body: string;
+  readonly messageAttributes?: Readonly<Record<string, { StringValue?: string; BinaryValue?: string }>>;
+}
+
+function recordOf({ messageId, body, messageAttributes = {} }: Stored): SqsRecord {
+  const attributes = Object.entries(messageAttributes).map(([name, { StringValue, BinaryValue }]) => [
+    name,
+    { stringValue: StringValue, binaryValue: BinaryValue },
+  ]);
+  return { messageId, body, messageAttributes: Object.fromEntries(attributes) };
 }

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { type AppDatabase, query } from '../../local/database/database.ts';
 import { local } from '../support/local.ts';
-import { outsideEnv } from './outside.ts';
+import { outsideEnv, run } from './outside.ts';
 
 /** `RELAYBOX_TEST_ORDERS=200` runs the job at its full size. */
 export const ORDERS = Number(process.env['RELAYBOX_TEST_ORDERS'] ?? 24);
@@ -18,14 +18,14 @@ export type RunningShop = Awaited<ReturnType<typeof startShop>>;
 /** Starts `relaybox local` in a copy of `examples/shop`. Orders go to the stage `Staging`. */
 export async function startShop(project: string, ...args: string[]) {
   const main = join(project, 'node_modules/relaybox/dist/cli/main.js');
-  const run = local(['--port', '0', '--json', ...args], project, main, outsideEnv);
-  const { http, databases, skipped }: Addresses = JSON.parse((await run.says(/^\{"http".*\}$/m))[0]);
+  const running = local(['--port', '0', '--json', ...args], project, main, outsideEnv);
+  const { http, databases, skipped }: Addresses = JSON.parse((await running.says(/^\{"http".*\}$/m))[0]);
   const urlOf = (stack: string): string =>
     databases.find(({ services }) => services[0]?.stack === stack)?.url ?? `no database for ${stack}`;
   const column = async (stack: string, sql: string): Promise<unknown[]> =>
     (await query('postgres', urlOf(stack), sql)).flatMap(Object.values);
   return {
-    ...run,
+    ...running,
     skipped,
     urlOf,
     column,
@@ -36,8 +36,8 @@ export async function startShop(project: string, ...args: string[]) {
       return (await fetch(`${http}/Staging-Orders-PlaceOrder`, { method: 'POST', body })).status;
     },
     async stop(): Promise<void> {
-      run.child.kill('SIGINT');
-      expect(await run.ended).toBe(0);
+      running.child.kill('SIGINT');
+      expect(await running.ended).toBe(0);
     },
   };
 }
@@ -66,6 +66,37 @@ export async function expectOneInvoiceEach(shop: RunningShop): Promise<void> {
   console.log(
     `${ids.length} orders were paid in ${seconds.toFixed(1)} s, ${retried.length} of them at the second attempt.`,
   );
+}
+
+/**
+ * Presses Ctrl-C while orders arrive, and runs the commands that the output gives for what was left in the queues.
+ * Returns the orders that were accepted.
+ */
+export async function stopUnderTraffic(
+  shop: RunningShop,
+  project: string,
+  prefix: string,
+): Promise<string[]> {
+  const accepted: string[] = [];
+  let sent = 0;
+  const customer = async (): Promise<void> => {
+    for (;;) {
+      const id = `${prefix}-${sent++}`;
+      if ((await shop.order(id, 'good').catch(() => 0)) !== 202) return;
+      accepted.push(id);
+    }
+  };
+  const customers = [customer(), customer()];
+  await shop
+    .eventually('Staging-Billing', `SELECT count(*) > 0 FROM invoices WHERE order_id LIKE '${prefix}-%'`)
+    .toEqual([true]);
+  await shop.stop();
+  await Promise.all(customers);
+  const commands = shop.output.text.match(/npx relaybox replay .*/g) ?? [];
+  const password = new URL(shop.urlOf('Staging-Orders')).password;
+  for (const command of commands) await run(project, ['sh', '-c', command.replace('***', password)]);
+  console.log(`Stopped after ${accepted.length} orders, and ran ${commands.length} printed commands.`);
+  return accepted;
 }
 
 export function warningsOf({ output }: RunningShop): string[] {

@@ -5,7 +5,7 @@ import { expect, inject, it, onTestFinished } from 'vitest';
 import { query } from '../../local/database/database.ts';
 import { createDatabase } from '../support/database.ts';
 import { run } from './outside.ts';
-import { expectOneInvoiceEach, ORDERS, startShop, warningsOf } from './shop-orders.ts';
+import { expectOneInvoiceEach, ORDERS, startShop, stopUnderTraffic, warningsOf } from './shop-orders.ts';
 
 const shop = inject('outside').full;
 const bin = (name: string) => join(shop, 'node_modules/.bin', name);
@@ -52,7 +52,7 @@ it("the shop's stacks have no warning, and its functions wait for their service'
   expect(waiting.sort()).toEqual(['PlaceOrder', 'RelayboxChargeFunction', 'RelayboxPaymentsFunction']);
 });
 
-it(`under npm, ${ORDERS} orders pass both services and get one invoice each, and a restart warns of nothing`, async () => {
+it(`under npm, ${ORDERS} orders pass both services and get one invoice each, also over three stops under traffic`, async () => {
   const own = await createDatabase();
   onTestFinished(() => own.drop());
   const args = ['--app', 'cdk.out', '--no-watch', '--url', own.url];
@@ -64,25 +64,30 @@ it(`under npm, ${ORDERS} orders pass both services and get one invoice each, and
   // The resource that creates each service's database on AWS.
   expect(first.skipped).toEqual(['Custom::AWS']);
   await expectOneInvoiceEach(first);
-  await first.stop();
+  const accepted = await stopUnderTraffic(first, shop, 'first');
 
-  const second = await startShop(
+  for (const name of ['second', 'third'])
+    accepted.push(...(await stopUnderTraffic(await startShop(shop, ...args), shop, name)));
+
+  const last = await startShop(
     shop,
     ...args,
     '--migrations',
     'orders=orders/drizzle',
     'billing=billing/drizzle',
   );
-  expect(await second.order('later', 'good')).toBe(202);
-  await second
-    .eventually('Staging-Orders', "SELECT count(*)::int FROM orders WHERE status = 'paid'")
-    .toEqual([ORDERS + 1]);
+  expect(await last.order('later', 'good')).toBe(202);
+  await last.eventually('Staging-Orders', "SELECT id FROM orders WHERE status <> 'paid'").toEqual([]);
+  const orders = await last.column('Staging-Orders', 'SELECT id FROM orders ORDER BY 1');
+  expect(orders).toEqual(expect.arrayContaining(accepted));
+  expect(await last.column('Staging-Billing', 'SELECT order_id FROM invoices ORDER BY 1')).toEqual(orders);
   for (const stack of ['Staging-Orders', 'Staging-Billing'])
-    expect(await run(shop, [bin('relaybox'), 'doctor', '--url', second.urlOf(stack)])).not.toMatch(
+    expect(await run(shop, [bin('relaybox'), 'doctor', '--url', last.urlOf(stack)])).not.toMatch(
       /deployment/i,
     );
-  await second.stop();
-  expect(warningsOf(second)).toEqual([]);
+  await last.stop();
+  // A slow machine may have had to end a handler in the middle of its attempt.
+  expect(warningsOf(last).filter((line) => !/lease/i.test(line))).toEqual([]);
 });
 
 it('relaybox local shows a bug by its stack, reloads the fix, and runs a repaired message', async () => {

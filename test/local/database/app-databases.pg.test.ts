@@ -21,9 +21,11 @@ const billing = databaseOf('Money (EU)', 'billing', 'Finance');
 function start(url: string | undefined, ...migrations: string[]) {
   const cleanup = new Cleanup();
   onTestFinished(() => cleanup.run());
-  const databases = new AppDatabases(cleanup, { engine: 'postgres', url, migrations });
+  const said: string[] = [];
+  const say = (line: string): void => void said.push(line);
+  const databases = new AppDatabases(cleanup, { engine: 'postgres', url, migrations, say });
   const open = async (...app: AppDatabase[]) => (await databases.open(app)).map((each) => each.url);
-  return { open, stop: () => cleanup.run() };
+  return { open, said, stop: () => cleanup.run() };
 }
 
 async function ownDatabase() {
@@ -109,6 +111,29 @@ test('the databases beside --url stay, and the next start finds them in any orde
   const [, ...again] = await start(url, ...paths).open(databaseOf('app', 'mail', 'Mail'), billing, orders);
   expect(again).toEqual([second, first]);
   expect([await tablesAt(first), await tablesAt(second), await tablesAt(url)]).toEqual([['a'], ['b'], []]);
+});
+
+test('a database is found again when a stack that sorts earlier joins it', async () => {
+  const { url } = await ownDatabase();
+  const before = await start(url).open(orders, billing);
+  // The name that 0.5.0 gives it.
+  expect(before[0]).toMatch(/_app_099549$/);
+  const joined = { ...orders, services: [...orders.services, ...databaseOf('app', 'ads', 'Ads').services] };
+  const { open, said } = start(url);
+  expect(await open(joined, billing)).toEqual(before);
+  expect(said).toEqual([]);
+});
+
+test.each([
+  ['its source changes', [databaseOf('app', 'sales', 'Shop'), billing]],
+  ['it becomes the only one', [orders]],
+])('a database that the app leaves is named, if %s', async (_, app) => {
+  const { url } = await ownDatabase();
+  const [before = ''] = await start(url).open(orders, billing);
+  const { open, said } = start(url);
+  const [after = ''] = await open(...app);
+  const [left, used] = [before, after].map((each) => new URL(each).pathname.slice(1));
+  expect(said).toEqual([expect.stringContaining(`runs on ${used}, and no longer on ${left},`)]);
 });
 
 test('a database at --url that already has tables stays shared, with a warning', async () => {

@@ -1,0 +1,53 @@
+/** Finds the functions that have the address of a database other than the local ones. */
+import type { FunctionSpec } from './processes/function-process.ts';
+
+const DATABASE_URL =
+  /\b(?:postgres(?:ql)?|mysql|mariadb|sqlserver|mssql|mongodb)(?:\+\w+)?:\/\/(?:\S*@)?([^\s/:;?"]*)/i;
+/** libpq's and ADO.NET's connection strings, and settings in JSON. */
+const HOST_SETTING = /\b(?:host|server|data source)"?\s*[=:]\s*"?([^\s;,"]+)/i;
+const DATABASE_SETTING = /\b(?:dbname|database|initial catalog)"?\s*[=:]/i;
+const HOST_VARIABLE =
+  /(?:^|_)(?:PG|DB|DATABASE|POSTGRES(?:QL)?|MYSQL|MSSQL|SQL|RDS)_?(?:HOST(?:NAME|ADDR)?|SERVER|ENDPOINT)$/i;
+const RDS_HOST = /[\w.-]+\.rds\.amazonaws\.com/;
+/** An address that only AWS knows has become its resource's logical id, which leads nowhere. */
+const LOGICAL_ID = /^[A-Z][a-z][A-Za-z\d-]*$/;
+
+/** Lines such as `Poller: DATABASE_URL`. They quote no value, because any part of one may be a password. */
+export function otherDatabases(functions: readonly FunctionSpec[], localUrls: readonly string[]): string[] {
+  const local = localUrls.map(placeOf);
+  const isOther = ([variable, value]: [string, string]): boolean => {
+    // The local database's URL replaces this one.
+    if (variable === 'RELAYBOX_DATABASE_URL' || local.includes(placeOf(value))) return false;
+    const host = hostIn(variable, value);
+    return host !== undefined && !LOGICAL_ID.test(host);
+  };
+  return functions.flatMap(({ name, env }) => {
+    const variables = Object.entries(env).filter(isOther);
+    return variables.length === 0 ? [] : `${name}: ${variables.map(([variable]) => variable).join(', ')}`;
+  });
+}
+
+export function otherDatabasesWarning(lines: readonly string[]): string {
+  return [
+    '',
+    'WARNING: These functions have the address of another database, and will use it:',
+    ...lines.map((line) => `  ${line}`),
+    "Their schedules and triggers run here too. What they publish goes to this machine's queues, so a poller would take that database's messages away.",
+    'If that database is live, press Ctrl-C now. Then synthesise the app with a local address in these variables.',
+    '',
+  ].join('\n');
+}
+
+function hostIn(variable: string, value: string): string | undefined {
+  const inUrl = DATABASE_URL.exec(value);
+  if (inUrl) return inUrl[1];
+  if (DATABASE_SETTING.test(value)) return HOST_SETTING.exec(value)?.[1];
+  if (HOST_VARIABLE.test(variable) && value !== '') return value;
+  return RDS_HOST.exec(value)?.[0];
+}
+
+/** A URL's server and database, without its login. */
+function placeOf(text: string): string {
+  const url = URL.parse(text);
+  return url ? `${url.host.replace(/^localhost\b/, '127.0.0.1')}${url.pathname}` : text;
+}
