@@ -5,10 +5,10 @@ import type { Database } from '../driver/database.ts';
 import { execute, shielded } from '../driver/execute.ts';
 import { type Placeholders, statement } from '../driver/statement.ts';
 import { firstOwner, hasOtherOwner, OWNER, ownerIsFresh, ownerValues, withOwner } from '../lane-owners.ts';
-import type { Names } from '../names.ts';
+import { bucketOf, type Names } from '../names.ts';
 import { insertRows } from '../producer.ts';
 import { type Floors, NO_FLOOR } from './floors.ts';
-import { anyRow, dueRanges, fence, LEASE } from './predicates.ts';
+import { anyRow, dueRanges, fence, LEASE, ready, waiting } from './predicates.ts';
 import { surveyOf } from './survey.ts';
 
 /** Finds due lanes and leases their buckets on PostgreSQL. */
@@ -48,8 +48,29 @@ const leaseDue = statement({
   parameters: REQUEST,
   prepared: true,
   writes: true,
-  sql: (names, $) => leaseSql(names, $, anyRow(...dueRanges(names))),
+  sql: (names, $) => leaseSql(names, $, hasDueRows(names, $.destination)),
 });
+
+/**
+ * True if the bucket `l` has a due row. A quiet lane has rows in one bucket of 64, so the lane is asked first, once:
+ * which buckets have ready rows, and whether any row waits. CASE keeps the planner from probing a bucket before that.
+ */
+function hasDueRows(names: Names, destination: string): string {
+  const [numbered, unnumbered, come] = dueRanges(names);
+  const nextBucket = (kind: string, after: string): string =>
+    `(SELECT ${bucketOf('o')} FROM ${names.outbox} AS o
+    WHERE o.destination = ${destination} AND ${kind} AND ${bucketOf('o')} > ${after} ORDER BY 1 LIMIT 1)`;
+  const readyBuckets = `WITH RECURSIVE found (bucket) AS (
+    SELECT ${nextBucket(ready('o'), '-1')}
+    UNION ALL SELECT ${nextBucket(ready('o'), 'found.bucket')} FROM found WHERE found.bucket IS NOT NULL
+  ) SELECT bucket FROM found`;
+  // That scan would walk the dead rows below a floor, so a lane with floors skips it.
+  const hasFloors = `EXISTS (SELECT FROM ${names.leases} WHERE destination = ${destination} AND floor > ${NO_FLOOR})`;
+  const mayBeReady = `${hasFloors} OR l.bucket = ANY (ARRAY(${readyBuckets}))`;
+  const mayWait = `${nextBucket(waiting('o'), '-1')} IS NOT NULL`;
+  return `(CASE WHEN ${mayBeReady} THEN ${anyRow(numbered, unnumbered)} END
+    OR CASE WHEN ${mayWait} THEN ${anyRow(come)} END)`;
+}
 
 /** An operator may requeue rows below the floor, so this lease clears it. */
 const leaseGiven = statement({

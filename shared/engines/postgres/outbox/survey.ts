@@ -54,13 +54,13 @@ const survey = statement({
       order: 'o.sequence',
     };
     const someBucket = (test: string): string =>
-      `(SELECT true FROM ${names.leases} AS l WHERE l.destination = f.destination AND ${test} LIMIT 1)`;
+      `(SELECT true FROM leases AS l WHERE l.destination = f.destination AND ${test} LIMIT 1)`;
     const facts = [
       `SELECT destination, 'due' AS fact, NULL::timestamptz AS at FROM unfloored WHERE found`,
       `SELECT destination, 'due', NULL FROM floored AS f WHERE ${someBucket(anyRow(numbered, unnumbered))}`,
       `SELECT l.destination, CASE WHEN l.at <= now() AND ${anyRow(come)} THEN 'due' END, greatest(l.at, b.locked_until_utc)
-  FROM waiting_buckets AS l LEFT JOIN ${names.leases} AS b ON b.destination = l.destination AND b.bucket = l.bucket`,
-      `SELECT destination, NULL, locked_until_utc FROM ${names.leases} AS l
+  FROM waiting_buckets AS l LEFT JOIN leases AS b ON b.destination = l.destination AND b.bucket = l.bucket`,
+      `SELECT destination, NULL, locked_until_utc FROM leases AS l
   WHERE l.locked_until_utc > now() AND ${anyRow(numbered, unnumbered)}`,
       `SELECT destination, NULL, locked_until_utc FROM ${names.outbox} WHERE state = ${PROCESSING} AND locked_until_utc > now()`,
       `SELECT destination, 'floor', NULL FROM floored`,
@@ -74,8 +74,11 @@ const survey = statement({
         `SELECT destination, CASE WHEN blocks_key THEN 'block' ELSE 'skip' END, NULL FROM ${policies} AS p`,
       );
     }
+    // Under a held snapshot, the lease table keeps two dead versions for each wake. So it is read only once.
     return `
-WITH RECURSIVE ${readyLanes(names)}, ${waitingBuckets(names)}, summary AS (
+WITH RECURSIVE leases AS MATERIALIZED (
+  SELECT destination, bucket, floor, locked_until_utc FROM ${names.leases}
+), ${readyLanes(names)}, ${waitingBuckets(names)}, summary AS (
   SELECT destination, bool_or(fact = 'due') AS due, min(at) AS at, bool_or(fact = 'wrong floor') AS wrong_floor,
     bool_or(fact = 'floor') AS floored, bool_or(fact IS DISTINCT FROM 'floor') AS has_work,
     bool_or(fact = 'block') AS block, bool_or(fact = 'skip') AS skip
@@ -100,7 +103,7 @@ function readyLanes(names: Names): string {
   const next = (end: string): string => `(SELECT o.destination::text FROM ${names.outbox} AS o
     WHERE ${ready('o')} AND ${unclaimed('o')} AND o.destination > last.destination AND ${end} ORDER BY o.destination LIMIT 1)`;
   return `floored AS (
-  SELECT destination::text, max(floor) AS highest FROM ${names.leases}
+  SELECT destination::text, max(floor) AS highest FROM leases
   GROUP BY 1 HAVING max(floor) > ${NO_FLOOR} AND count(*) = ${defaults.buckets}
 ), unfloored AS (
   SELECT destination, lead(destination) OVER (ORDER BY destination) AS gap_end, false AS found

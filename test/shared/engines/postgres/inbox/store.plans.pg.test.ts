@@ -200,3 +200,16 @@ describe('a claim’s cost does not depend on what is not due', () => {
     }
   });
 });
+
+test('the search for the next due time stops at the first message that is free', async () => {
+  await db.pool.query(`${insert} SELECT gen_random_uuid(), 'shop', 'backlog-' || i, 'backlog', repeat('x', 400), now(), 0,
+    NULL, NULL, NULL, false, NULL FROM generate_series(1, 1000) AS i`);
+  const costs: number[] = [];
+  async function query(text: string, values: unknown[] = []) {
+    costs.push((await explain(text, values)).buffers);
+    return await db.pool.query(text, values);
+  }
+  const explaining = postgresInboxStore({ query, begin: () => database.begin(limits) }, names);
+  expect(await explaining.secondsToNextDue({ consumer: '', messageType: 'backlog' })).toBe(0);
+  expect(Math.max(...costs)).toBeLessThan(20);
+});

@@ -172,6 +172,20 @@ it('the plans that a connection keeps from an almost empty table would still ser
   expect(plan).not.toContain('Seq Scan on outbox_messages');
 });
 
+it('a lease on a quiet lane reads fewer pages than the lane has buckets', async () => {
+  await insert({ count: 1, lane: 'quiet' });
+  await store.release(await mustLease(store, 'quiet'));
+  await store.release(await mustLease(store, 'quiet'));
+  const leasing = sent.findLast(({ text }) => text.includes('AS taken')) ?? expect.fail('No lease was sent');
+  expect(buffersOf(await explain(leasing, ', ANALYZE, BUFFERS'))).toBeLessThan(64);
+});
+
+it('a survey reads the table of leases once', async () => {
+  await store.survey();
+  const nodes = nodesOf(await explain(sent.at(-1) ?? expect.fail('No survey was sent')));
+  expect(nodes.filter((node) => node['Relation Name'] === 'outbox_leases')).toHaveLength(1);
+});
+
 describe('promise 7: blocked messages do not slow down due ones', () => {
   it('one key with 100,000 followers and 10,000 keys that wait leave a read at most 1.2 times as expensive', async () => {
     // Two lanes have the same due rows, and one also has blocked keys. They share the table, so the indexes are

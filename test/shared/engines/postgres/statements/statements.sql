@@ -64,8 +64,10 @@ SELECT WHERE pg_catalog.set_config('search_path', NULL, true) IS NULL;
 SELECT WHERE pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true) IS NULL OR pg_catalog.set_config('enable_seqscan', 'off', true) IS NULL OR pg_catalog.set_config('enable_bitmapscan', 'off', true) IS NULL OR pg_catalog.set_config('enable_sort', 'off', true) IS NULL OR pg_catalog.set_config('jit', 'off', true) IS NULL OR pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true) IS NULL;
 
 -- outbox: survey, looking below the floors | prepared
-WITH RECURSIVE floored AS (
-  SELECT destination::text, max(floor) AS highest FROM "public"."outbox_leases"
+WITH RECURSIVE leases AS MATERIALIZED (
+  SELECT destination, bucket, floor, locked_until_utc FROM "public"."outbox_leases"
+), floored AS (
+  SELECT destination::text, max(floor) AS highest FROM leases
   GROUP BY 1 HAVING max(floor) > -9223372036854775807 AND count(*) = 64
 ), unfloored AS (
   SELECT destination, lead(destination) OVER (ORDER BY destination) AS gap_end, false AS found
@@ -87,18 +89,18 @@ WITH RECURSIVE floored AS (
     bool_or(fact = 'floor') AS floored, bool_or(fact IS DISTINCT FROM 'floor') AS has_work,
     bool_or(fact = 'block') AS block, bool_or(fact = 'skip') AS skip
   FROM (SELECT destination, 'due' AS fact, NULL::timestamptz AS at FROM unfloored WHERE found
-  UNION ALL SELECT destination, 'due', NULL FROM floored AS f WHERE (SELECT true FROM "public"."outbox_leases" AS l WHERE l.destination = f.destination AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence >= l.floor ORDER BY o.sequence LIMIT 1)
+  UNION ALL SELECT destination, 'due', NULL FROM floored AS f WHERE (SELECT true FROM leases AS l WHERE l.destination = f.destination AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence >= l.floor ORDER BY o.sequence LIMIT 1)
     OR (SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence IS NULL ORDER BY o.sequence LIMIT 1)) LIMIT 1)
   UNION ALL SELECT l.destination, CASE WHEN l.at <= now() AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NOT NULL AND NOT o.parked AND o.next_attempt_at_utc <= now() ORDER BY o.next_attempt_at_utc LIMIT 1)) THEN 'due' END, greatest(l.at, b.locked_until_utc)
-  FROM waiting_buckets AS l LEFT JOIN "public"."outbox_leases" AS b ON b.destination = l.destination AND b.bucket = l.bucket
-  UNION ALL SELECT destination, NULL, locked_until_utc FROM "public"."outbox_leases" AS l
+  FROM waiting_buckets AS l LEFT JOIN leases AS b ON b.destination = l.destination AND b.bucket = l.bucket
+  UNION ALL SELECT destination, NULL, locked_until_utc FROM leases AS l
   WHERE l.locked_until_utc > now() AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence >= l.floor ORDER BY o.sequence LIMIT 1)
     OR (SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence IS NULL ORDER BY o.sequence LIMIT 1))
   UNION ALL SELECT destination, NULL, locked_until_utc FROM "public"."outbox_messages" WHERE state = 1 AND locked_until_utc > now()
   UNION ALL SELECT destination, 'floor', NULL FROM floored
   UNION ALL SELECT destination, 'wrong floor', NULL FROM floored AS f
   WHERE f.highest > coalesce(pg_sequence_last_value('"public"."outbox_messages_relaybox_seq"'), 0) + 1
-  OR (SELECT true FROM "public"."outbox_leases" AS l WHERE l.destination = f.destination AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence < l.floor ORDER BY o.sequence LIMIT 1)) LIMIT 1)) AS facts GROUP BY destination
+  OR (SELECT true FROM leases AS l WHERE l.destination = f.destination AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence < l.floor ORDER BY o.sequence LIMIT 1)) LIMIT 1)) AS facts GROUP BY destination
 )
 SELECT s.destination, s.has_work, s.floored, s.wrong_floor, s.block, s.skip,
   CASE WHEN s.due IS NOT TRUE OR stopped.until > now() THEN 'idle' WHEN n.unavailable_until_utc IS NULL THEN 'ready' ELSE 'probe' END AS state,
@@ -110,8 +112,10 @@ LATERAL (SELECT CASE WHEN s.due THEN coalesce(stopped.until, s.at) WHEN s.at IS 
 ORDER BY s.destination;
 
 -- outbox: survey | prepared
-WITH RECURSIVE floored AS (
-  SELECT destination::text, max(floor) AS highest FROM "public"."outbox_leases"
+WITH RECURSIVE leases AS MATERIALIZED (
+  SELECT destination, bucket, floor, locked_until_utc FROM "public"."outbox_leases"
+), floored AS (
+  SELECT destination::text, max(floor) AS highest FROM leases
   GROUP BY 1 HAVING max(floor) > -9223372036854775807 AND count(*) = 64
 ), unfloored AS (
   SELECT destination, lead(destination) OVER (ORDER BY destination) AS gap_end, false AS found
@@ -133,11 +137,11 @@ WITH RECURSIVE floored AS (
     bool_or(fact = 'floor') AS floored, bool_or(fact IS DISTINCT FROM 'floor') AS has_work,
     bool_or(fact = 'block') AS block, bool_or(fact = 'skip') AS skip
   FROM (SELECT destination, 'due' AS fact, NULL::timestamptz AS at FROM unfloored WHERE found
-  UNION ALL SELECT destination, 'due', NULL FROM floored AS f WHERE (SELECT true FROM "public"."outbox_leases" AS l WHERE l.destination = f.destination AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence >= l.floor ORDER BY o.sequence LIMIT 1)
+  UNION ALL SELECT destination, 'due', NULL FROM floored AS f WHERE (SELECT true FROM leases AS l WHERE l.destination = f.destination AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence >= l.floor ORDER BY o.sequence LIMIT 1)
     OR (SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence IS NULL ORDER BY o.sequence LIMIT 1)) LIMIT 1)
   UNION ALL SELECT l.destination, CASE WHEN l.at <= now() AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NOT NULL AND NOT o.parked AND o.next_attempt_at_utc <= now() ORDER BY o.next_attempt_at_utc LIMIT 1)) THEN 'due' END, greatest(l.at, b.locked_until_utc)
-  FROM waiting_buckets AS l LEFT JOIN "public"."outbox_leases" AS b ON b.destination = l.destination AND b.bucket = l.bucket
-  UNION ALL SELECT destination, NULL, locked_until_utc FROM "public"."outbox_leases" AS l
+  FROM waiting_buckets AS l LEFT JOIN leases AS b ON b.destination = l.destination AND b.bucket = l.bucket
+  UNION ALL SELECT destination, NULL, locked_until_utc FROM leases AS l
   WHERE l.locked_until_utc > now() AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence >= l.floor ORDER BY o.sequence LIMIT 1)
     OR (SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence IS NULL ORDER BY o.sequence LIMIT 1))
   UNION ALL SELECT destination, NULL, locked_until_utc FROM "public"."outbox_messages" WHERE state = 1 AND locked_until_utc > now()
@@ -156,8 +160,10 @@ LATERAL (SELECT CASE WHEN s.due THEN coalesce(stopped.until, s.at) WHEN s.at IS 
 ORDER BY s.destination;
 
 -- outbox: survey with failed keys | prepared
-WITH RECURSIVE floored AS (
-  SELECT destination::text, max(floor) AS highest FROM "public"."outbox_leases"
+WITH RECURSIVE leases AS MATERIALIZED (
+  SELECT destination, bucket, floor, locked_until_utc FROM "public"."outbox_leases"
+), floored AS (
+  SELECT destination::text, max(floor) AS highest FROM leases
   GROUP BY 1 HAVING max(floor) > -9223372036854775807 AND count(*) = 64
 ), unfloored AS (
   SELECT destination, lead(destination) OVER (ORDER BY destination) AS gap_end, false AS found
@@ -179,11 +185,11 @@ WITH RECURSIVE floored AS (
     bool_or(fact = 'floor') AS floored, bool_or(fact IS DISTINCT FROM 'floor') AS has_work,
     bool_or(fact = 'block') AS block, bool_or(fact = 'skip') AS skip
   FROM (SELECT destination, 'due' AS fact, NULL::timestamptz AS at FROM unfloored WHERE found
-  UNION ALL SELECT destination, 'due', NULL FROM floored AS f WHERE (SELECT true FROM "public"."outbox_leases" AS l WHERE l.destination = f.destination AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence >= l.floor ORDER BY o.sequence LIMIT 1)
+  UNION ALL SELECT destination, 'due', NULL FROM floored AS f WHERE (SELECT true FROM leases AS l WHERE l.destination = f.destination AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence >= l.floor ORDER BY o.sequence LIMIT 1)
     OR (SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence IS NULL ORDER BY o.sequence LIMIT 1)) LIMIT 1)
   UNION ALL SELECT l.destination, CASE WHEN l.at <= now() AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NOT NULL AND NOT o.parked AND o.next_attempt_at_utc <= now() ORDER BY o.next_attempt_at_utc LIMIT 1)) THEN 'due' END, greatest(l.at, b.locked_until_utc)
-  FROM waiting_buckets AS l LEFT JOIN "public"."outbox_leases" AS b ON b.destination = l.destination AND b.bucket = l.bucket
-  UNION ALL SELECT destination, NULL, locked_until_utc FROM "public"."outbox_leases" AS l
+  FROM waiting_buckets AS l LEFT JOIN leases AS b ON b.destination = l.destination AND b.bucket = l.bucket
+  UNION ALL SELECT destination, NULL, locked_until_utc FROM leases AS l
   WHERE l.locked_until_utc > now() AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence >= l.floor ORDER BY o.sequence LIMIT 1)
     OR (SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence IS NULL ORDER BY o.sequence LIMIT 1))
   UNION ALL SELECT destination, NULL, locked_until_utc FROM "public"."outbox_messages" WHERE state = 1 AND locked_until_utc > now()
@@ -210,9 +216,15 @@ UPDATE "public"."outbox_leases" AS taken
 SET lock_token = $3, locked_until_utc = clock_timestamp() + $4::float8 * interval '1 millisecond'
 WHERE taken.destination = $1 AND taken.bucket = ANY (ARRAY(
   SELECT l.bucket FROM "public"."outbox_leases" AS l
-  WHERE l.destination = $1 AND l.locked_until_utc <= clock_timestamp() AND ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence >= l.floor ORDER BY o.sequence LIMIT 1)
-    OR (SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence IS NULL ORDER BY o.sequence LIMIT 1)
-    OR (SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NOT NULL AND NOT o.parked AND o.next_attempt_at_utc <= now() ORDER BY o.next_attempt_at_utc LIMIT 1))
+  WHERE l.destination = $1 AND l.locked_until_utc <= clock_timestamp() AND (CASE WHEN EXISTS (SELECT FROM "public"."outbox_leases" WHERE destination = $1 AND floor > -9223372036854775807) OR l.bucket = ANY (ARRAY(WITH RECURSIVE found (bucket) AS (
+    SELECT (SELECT (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) FROM "public"."outbox_messages" AS o
+    WHERE o.destination = $1 AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) > -1 ORDER BY 1 LIMIT 1)
+    UNION ALL SELECT (SELECT (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) FROM "public"."outbox_messages" AS o
+    WHERE o.destination = $1 AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) > found.bucket ORDER BY 1 LIMIT 1) FROM found WHERE found.bucket IS NOT NULL
+  ) SELECT bucket FROM found)) THEN ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence >= l.floor ORDER BY o.sequence LIMIT 1)
+    OR (SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NULL AND NOT o.parked AND o.sequence IS NULL ORDER BY o.sequence LIMIT 1)) END
+    OR CASE WHEN (SELECT (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) FROM "public"."outbox_messages" AS o
+    WHERE o.destination = $1 AND o.state < 2 AND o.next_attempt_at_utc IS NOT NULL AND NOT o.parked AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) > -1 ORDER BY 1 LIMIT 1) IS NOT NULL THEN ((SELECT true FROM "public"."outbox_messages" AS o WHERE o.destination = l.destination AND (CASE WHEN o.partition_key IS NULL THEN uuid_hash_extended(o.id, 0::bigint) ELSE hashtextextended(o.partition_key::text, 0::bigint) END & 63::bigint) = l.bucket AND (o.state = 0 OR o.locked_until_utc IS NULL OR o.locked_until_utc <= now()) AND o.state < 2 AND o.next_attempt_at_utc IS NOT NULL AND NOT o.parked AND o.next_attempt_at_utc <= now() ORDER BY o.next_attempt_at_utc LIMIT 1)) END)
   ORDER BY l.locked_until_utc, l.bucket LIMIT $2 FOR UPDATE SKIP LOCKED
 ))
 RETURNING taken.bucket::int AS bucket;
@@ -1344,14 +1356,15 @@ RETURNING true AS written;
 
 -- inbox: seconds to the next due message | prepared
 SELECT CASE WHEN p.endless OR d.seconds IS NULL THEN NULL ELSE greatest(d.seconds, p.seconds) END AS seconds
-FROM (SELECT CASE WHEN false THEN 0 ELSE min(s) END AS seconds FROM (
+FROM (WITH fronts AS MATERIALIZED (
   (SELECT CASE WHEN coalesce(at, now()) < 'infinity' THEN extract(epoch FROM greatest(coalesce(at, now()), now()) - now())::float8 END AS s FROM (SELECT CASE WHEN state = 1 THEN locked_until_utc END AS at FROM "public"."inbox_messages" WHERE consumer::text = $1::text AND message_type::text = $2::text AND processed_at_utc IS NULL AND partition_key IS NULL AND next_attempt_at_utc IS NULL ORDER BY sequence LIMIT 1000) AS f)
   UNION ALL (SELECT CASE WHEN coalesce(at, now()) < 'infinity' THEN extract(epoch FROM greatest(coalesce(at, now()), now()) - now())::float8 END AS s FROM (SELECT CASE WHEN state = 1 THEN locked_until_utc END AS at FROM "public"."inbox_messages" WHERE consumer::text = $1::text AND message_type::text = $2::text AND processed_at_utc IS NULL AND partition_key IS NULL AND next_attempt_at_utc <= now() ORDER BY next_attempt_at_utc LIMIT 1000) AS f)
   UNION ALL (SELECT CASE WHEN next_attempt_at_utc < 'infinity' THEN extract(epoch FROM greatest(next_attempt_at_utc, now()) - now())::float8 END AS s FROM "public"."inbox_messages" WHERE consumer::text = $1::text AND message_type::text = $2::text AND processed_at_utc IS NULL AND partition_key IS NULL AND next_attempt_at_utc > now() ORDER BY next_attempt_at_utc LIMIT 1)
   UNION ALL (SELECT CASE WHEN coalesce(at, now()) < 'infinity' THEN extract(epoch FROM greatest(coalesce(at, now()), now()) - now())::float8 END AS s FROM (SELECT locked_until_utc AS at FROM "public"."inbox_keys" WHERE consumer::text = $1::text AND head_type::text = $2::text AND NOT blocked AND next_attempt_at_utc IS NULL ORDER BY head_sequence LIMIT 1000) AS f)
   UNION ALL (SELECT CASE WHEN coalesce(at, now()) < 'infinity' THEN extract(epoch FROM greatest(coalesce(at, now()), now()) - now())::float8 END AS s FROM (SELECT locked_until_utc AS at FROM "public"."inbox_keys" WHERE consumer::text = $1::text AND head_type::text = $2::text AND NOT blocked AND next_attempt_at_utc <= now() ORDER BY next_attempt_at_utc LIMIT 1000) AS f)
   UNION ALL (SELECT CASE WHEN next_attempt_at_utc < 'infinity' THEN extract(epoch FROM greatest(next_attempt_at_utc, now()) - now())::float8 END AS s FROM "public"."inbox_keys" WHERE consumer::text = $1::text AND head_type::text = $2::text AND NOT blocked AND next_attempt_at_utc > now() ORDER BY next_attempt_at_utc LIMIT 1)
-) AS fronts WHERE NOT false) AS d
+) SELECT CASE WHEN false OR EXISTS (SELECT FROM fronts WHERE s = 0) THEN 0 ELSE (SELECT min(s) FROM fronts) END AS seconds
+OFFSET 0) AS d
 CROSS JOIN (
   SELECT coalesce(bool_or((paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now())) AND isfinite(paused_until_utc) IS NOT TRUE), false) AS endless,
     greatest(max(CASE WHEN paused_until_utc < 'infinity' THEN extract(epoch FROM greatest(paused_until_utc, now()) - now())::float8 END) FILTER (WHERE (paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now()))), max(CASE WHEN unavailable_until_utc < 'infinity' THEN extract(epoch FROM greatest(unavailable_until_utc, now()) - now())::float8 END),
@@ -1384,14 +1397,15 @@ WHERE consumer::text = $1::text AND message_type::text = l.message_type::text AN
 -- inbox: survey | prepared
 SELECT t.name AS message_type, (
 SELECT CASE WHEN p.endless OR d.seconds IS NULL THEN NULL ELSE greatest(d.seconds, p.seconds) END AS seconds
-FROM (SELECT CASE WHEN found.free THEN 0 ELSE min(s) END AS seconds FROM (
+FROM (WITH fronts AS MATERIALIZED (
   (SELECT CASE WHEN coalesce(at, now()) < 'infinity' THEN extract(epoch FROM greatest(coalesce(at, now()), now()) - now())::float8 END AS s FROM (SELECT CASE WHEN state = 1 THEN locked_until_utc END AS at FROM "public"."inbox_messages" WHERE consumer::text = $1::text AND message_type::text = t.name::text AND processed_at_utc IS NULL AND partition_key IS NULL AND next_attempt_at_utc IS NULL ORDER BY sequence LIMIT 1000) AS f)
   UNION ALL (SELECT CASE WHEN coalesce(at, now()) < 'infinity' THEN extract(epoch FROM greatest(coalesce(at, now()), now()) - now())::float8 END AS s FROM (SELECT CASE WHEN state = 1 THEN locked_until_utc END AS at FROM "public"."inbox_messages" WHERE consumer::text = $1::text AND message_type::text = t.name::text AND processed_at_utc IS NULL AND partition_key IS NULL AND next_attempt_at_utc <= now() ORDER BY next_attempt_at_utc LIMIT 1000) AS f)
   UNION ALL (SELECT CASE WHEN next_attempt_at_utc < 'infinity' THEN extract(epoch FROM greatest(next_attempt_at_utc, now()) - now())::float8 END AS s FROM "public"."inbox_messages" WHERE consumer::text = $1::text AND message_type::text = t.name::text AND processed_at_utc IS NULL AND partition_key IS NULL AND next_attempt_at_utc > now() ORDER BY next_attempt_at_utc LIMIT 1)
   UNION ALL (SELECT CASE WHEN coalesce(at, now()) < 'infinity' THEN extract(epoch FROM greatest(coalesce(at, now()), now()) - now())::float8 END AS s FROM (SELECT locked_until_utc AS at FROM "public"."inbox_keys" WHERE consumer::text = $1::text AND head_type::text = t.name::text AND NOT blocked AND next_attempt_at_utc IS NULL ORDER BY head_sequence LIMIT 1000) AS f)
   UNION ALL (SELECT CASE WHEN coalesce(at, now()) < 'infinity' THEN extract(epoch FROM greatest(coalesce(at, now()), now()) - now())::float8 END AS s FROM (SELECT locked_until_utc AS at FROM "public"."inbox_keys" WHERE consumer::text = $1::text AND head_type::text = t.name::text AND NOT blocked AND next_attempt_at_utc <= now() ORDER BY next_attempt_at_utc LIMIT 1000) AS f)
   UNION ALL (SELECT CASE WHEN next_attempt_at_utc < 'infinity' THEN extract(epoch FROM greatest(next_attempt_at_utc, now()) - now())::float8 END AS s FROM "public"."inbox_keys" WHERE consumer::text = $1::text AND head_type::text = t.name::text AND NOT blocked AND next_attempt_at_utc > now() ORDER BY next_attempt_at_utc LIMIT 1)
-) AS fronts WHERE NOT found.free) AS d
+) SELECT CASE WHEN found.free OR EXISTS (SELECT FROM fronts WHERE s = 0) THEN 0 ELSE (SELECT min(s) FROM fronts) END AS seconds
+OFFSET 0) AS d
 CROSS JOIN (
   SELECT coalesce(bool_or((paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now())) AND isfinite(paused_until_utc) IS NOT TRUE), false) AS endless,
     greatest(max(CASE WHEN paused_until_utc < 'infinity' THEN extract(epoch FROM greatest(paused_until_utc, now()) - now())::float8 END) FILTER (WHERE (paused_at_utc IS NOT NULL AND (paused_until_utc IS NULL OR paused_until_utc > now()))), max(CASE WHEN unavailable_until_utc < 'infinity' THEN extract(epoch FROM greatest(unavailable_until_utc, now()) - now())::float8 END),
