@@ -7,7 +7,7 @@ const ACCOUNT_CONCURRENCY = 1_000;
 /** The rest is for people, monitoring, the server's reserve, and old function versions during a deployment. */
 export const USABLE_CONNECTIONS = 0.8;
 
-const MAX_ENVIRONMENT_BYTES = 4_096;
+export const MAX_ENVIRONMENT_BYTES = 4_096;
 export const MAX_RESOURCES = 500;
 
 interface Usage {

@@ -4,6 +4,7 @@ import type { Construct } from 'constructs';
 import { defaults } from '../../shared/core/defaults.ts';
 import { HandlerMembers } from '../deprecated/members.ts';
 import { commonOf, type PartProps, sharedOn } from '../deprecated/part-props.ts';
+import { configureIfRoom } from './optional-variable.ts';
 import { defaultTimeout } from './sleep.ts';
 import { Sweep, sweepSeconds } from './sweep.ts';
 import { type HandlerWakes, type WakeOptions, WakeQueue } from './wake-queue.ts';
@@ -72,6 +73,7 @@ export class Handler extends HandlerMembers {
       RELAYBOX_SWEEP_SECONDS: interval.toSeconds() > 60 ? sweepSeconds(interval) : undefined,
     });
     this.wakeQueue.wakes(this.function);
+    configureIfRoom(this, this.function, 'RELAYBOX_MAX_CONCURRENCY', this.wakeQueue.maxConcurrency);
     // The next message of a key may belong to another handler.
     wakes.grantWake(this.function, consumer);
     this.sweep = new Sweep(this, 'Sweep', {

@@ -40,7 +40,8 @@ const retentionFor = (visibilitySeconds: number) =>
 export class WakeQueue extends Construct {
   readonly queue: sqs.IQueue;
   readonly url: string;
-  readonly #maxConcurrency: number;
+  /** @internal */
+  readonly maxConcurrency: number;
 
   constructor(scope: Construct, id: string, props: WakeQueueProps) {
     super(scope, id);
@@ -50,7 +51,7 @@ export class WakeQueue extends Construct {
       throw new Error(`${given.node.path} is a FIFO queue, but a wake queue must be a standard queue.`);
     this.queue = given ?? this.createQueue(props);
     this.url = this.queue.queueUrl;
-    this.#maxConcurrency = props.maxConcurrency ?? 2;
+    this.maxConcurrency = props.maxConcurrency ?? 2;
   }
 
   /** Lets a function send wakes. */
@@ -59,7 +60,7 @@ export class WakeQueue extends Construct {
   }
 
   /** Invokes the function on each wake. Wakes that arrive together share one invocation. */
-  wakes(fn: lambda.IFunction, maxConcurrency: number = this.#maxConcurrency): void {
+  wakes(fn: lambda.IFunction, maxConcurrency: number = this.maxConcurrency): void {
     fn.addEventSource(new SqsEventSource(this.queue, { batchSize: 10, maxConcurrency }));
   }
 

@@ -87,7 +87,7 @@ function byFunctions(namesOf: (fn: (typeof functions)[number]) => string[]): str
 }
 
 /** These have the same value in every deployment with the defaults. */
-const FIXED = /MONITORING|NAMESPACE|SECONDS|PARALLELISM/;
+const FIXED = /MONITORING|NAMESPACE|SECONDS|PARALLELISM|CONCURRENCY/;
 /** A compact form of `RELAYBOX_INBOX_WAKE_QUEUE_URLS`, which only the construct can write. */
 const CDK_ONLY = 'RELAYBOX_INBOX_WAKE_QUEUES';
 const variables = () =>

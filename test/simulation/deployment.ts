@@ -20,6 +20,7 @@ import { type Entry, LambdaFunction } from './lambda.ts';
 import { Queue } from './queue.ts';
 import {
   CONSUMED,
+  capOf,
   DESTINATIONS,
   HANDLERS,
   handlerOf,
@@ -72,7 +73,7 @@ export class Deployment {
         role,
         role === 'relay' ? RELAY_TIMEOUT_SECONDS : settings.lambdaTimeoutSeconds,
       );
-      this.#queues.set(role, new Queue(world, worker));
+      this.#queues.set(role, new Queue(world, worker, role === 'relay' ? {} : { cap: capOf(settings) }));
       this.#sweep(worker, world.clock.between(0, settings.sweepSeconds * 1000));
     }
     world.on('upset', (process) => process.killed && world.clock.outside(0, () => this.#restart(process)));
@@ -106,7 +107,7 @@ export class Deployment {
   }
 
   #onLambda(role: Role, timeoutSeconds: number): LambdaFunction {
-    const lambda = new LambdaFunction(this.#world, timeoutSeconds, () => {
+    const lambda = new LambdaFunction(this.#world, role, timeoutSeconds, () => {
       const process = this.#newProcess(role);
       return { process, entry: this.#load(role, process) };
     });
@@ -205,6 +206,7 @@ export class Deployment {
       inboxSource: 'shop',
       wakeQueueUrl: this.#wakeQueue(process, 'relay'),
       inboxWakeQueueUrls: Object.fromEntries(wakeQueues),
+      maxConcurrency: settings.maxConcurrency === 'unset' ? undefined : settings.maxConcurrency,
       messageLease: { ...baseSettings.messageLease, minimumSeconds: settings.messageLeaseSeconds },
       relay: {
         ...baseSettings.relay,
@@ -231,7 +233,7 @@ export class Deployment {
           `wakes ${role} in ${delaySeconds} s with ${body}${lost ? ', but the wake is lost' : ''}`,
           process,
         );
-        world.emit('woke', role);
+        world.emit('woke', role, process);
         if (lost) return world.disturb(delaySeconds * 1000, { losesWakes: true });
         queue.send({ messageId: `wake-${Math.random()}`, body }, delaySeconds * 1000);
         if (readWake(body)?.dueAt === undefined)

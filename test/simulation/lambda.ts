@@ -16,11 +16,14 @@ export const COLD_START_MS = 800;
 export class LambdaFunction {
   readonly timeoutMs: number;
   readonly #world: World;
+  readonly #role: string;
   readonly #start: () => Instance;
   readonly #idle: { readonly instance: Instance; readonly until: number }[] = [];
+  #running = 0;
 
-  constructor(world: World, timeoutSeconds: number, start: () => Instance) {
+  constructor(world: World, role: string, timeoutSeconds: number, start: () => Instance) {
     this.#world = world;
+    this.#role = role;
     this.timeoutMs = timeoutSeconds * 1000;
     this.#start = start;
   }
@@ -34,6 +37,7 @@ export class LambdaFunction {
   async invoke(event: unknown): Promise<unknown> {
     const world = this.#world;
     const { clock } = world;
+    world.emit('invoked', this.#role, ++this.#running);
     const idle = this.#idle.pop();
     const warm = idle && idle.until > clock.now ? idle.instance : undefined;
     if (!warm) await clock.sleep(clock.between(100, COLD_START_MS));
@@ -59,6 +63,8 @@ export class LambdaFunction {
         if (!process.killed && clock.now <= end) this.#idle.push({ instance, until });
         resolve(process.killed ? undefined : response);
       });
-    return await promise;
+    const response = await promise;
+    this.#running--;
+    return response;
   }
 }

@@ -83,6 +83,18 @@ export async function cancelInHandler(world: World, deployment: Deployment, send
   await send(world, deployment, { ...sending, followUp: { cancels } });
 }
 
+/** Adds messages straight to the inbox in one transaction, so that they all depend on one wake. */
+export async function addJobs(world: World, deployment: Deployment, sending: Sending): Promise<void> {
+  const messages = newMessages(world, sending);
+  const store = new MemoryInboxStore(world.inbox);
+  const tx = await store.begin({ idleMs: Infinity, lockMs: Infinity, statementMs: Infinity });
+  for (const message of messages)
+    await addToInbox((rows) => store.add(tx, rows), forInbox(message, world.settings), { added() {} });
+  await tx.commit();
+  for (const message of messages) noteCommit(world, message, 'inbox');
+  deployment.wake(handlerOf((messages[0] as Message).type));
+}
+
 /** A webhook that arrives three times at once. Only the first copy's transaction has the given ending. */
 export async function receiveWebhook(world: World, deployment: Deployment, sending: Sending): Promise<void> {
   const { clock } = world;

@@ -2,13 +2,14 @@ import type { DelayedRecord } from '../../shared/inbox/sqs/consume.ts';
 import type { SqsBatchResponse } from '../../shared/inbox/sqs/records.ts';
 import { fifoGroupOf, type SqsRecord } from '../../shared/message/envelope/record.ts';
 import type { LambdaFunction } from './lambda.ts';
+import { DEFAULT_CAP } from './settings.ts';
 import type { World } from './world.ts';
 
 /** A consumer's queue moves a record to its dead-letter queue after this many receives. */
 const MAX_RECEIVES = 3;
 
 /**
- * An SQS queue that triggers a function. A standard queue has two batches under way, in any order. A FIFO queue has one,
+ * An SQS queue that triggers a function. A standard queue has up to `cap` batches under way, in any order. A FIFO queue has one,
  * and holds back a group while one of its records is hidden.
  */
 export class Queue {
@@ -16,17 +17,23 @@ export class Queue {
   readonly #function: LambdaFunction;
   readonly #fifo: boolean;
   readonly #ofConsumer: boolean;
+  readonly #cap: number;
   #visible: SqsRecord[] = [];
   readonly #hiddenGroups = new Set<string | undefined>();
   /** Visibility timeouts that the function has changed, in milliseconds, by SQS's message id. */
   readonly #delays = new Map<string, number>();
   #pollers = 0;
 
-  constructor(world: World, triggered: LambdaFunction, { fifo = false, ofConsumer = false } = {}) {
+  constructor(
+    world: World,
+    triggered: LambdaFunction,
+    { fifo = false, ofConsumer = false, cap = DEFAULT_CAP } = {},
+  ) {
     this.#world = world;
     this.#function = triggered;
     this.#fifo = fifo;
     this.#ofConsumer = ofConsumer;
+    this.#cap = fifo ? 1 : cap;
   }
 
   send(record: SqsRecord, delayMs = 0): void {
@@ -41,7 +48,7 @@ export class Queue {
   }
 
   async #poll(): Promise<void> {
-    if (this.#pollers >= (this.#fifo ? 1 : 2)) return;
+    if (this.#pollers >= this.#cap) return;
     const world = this.#world;
     this.#pollers += 1;
     while (this.#visible.length > 0) {

@@ -33,6 +33,8 @@ const CHOICES = {
   relayParallelism: [16, 2],
   probeMaxSeconds: [60, 4],
   handlerParallelism: [4, 1],
+  /** A handler function's `RELAYBOX_MAX_CONCURRENCY`, and the cap of its trigger. */
+  maxConcurrency: ['unset', 2, 8],
   /** Above 0, the function `mail` is an `inboxBatchHandler` with this `batchSize`. */
   mailBatch: [0, 8, 50],
   maxRetries: [2, 0],
@@ -58,6 +60,12 @@ export const anySettings = fc
   .record(mapChoices((values) => fc.constantFrom(...values)))
   .map((all) => Object.entries(all).filter(([name, value]) => value !== Reflect.get(defaultSettings, name)))
   .map((changed): Partial<Settings> => Object.fromEntries(changed));
+
+/** How many invocations a queue starts at once, unless it is told otherwise. */
+export const DEFAULT_CAP = 2;
+
+export const capOf = ({ maxConcurrency }: Settings) =>
+  maxConcurrency === 'unset' ? DEFAULT_CAP : maxConcurrency;
 
 const RATES = {
   none: undefined,

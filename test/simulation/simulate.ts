@@ -6,6 +6,7 @@ import { Deployment } from './deployment.ts';
 import { discard } from './operator.ts';
 import { attempts } from './oracles/attempts.ts';
 import { consumer } from './oracles/consumer.ts';
+import { instances, type Scaling } from './oracles/instances.ts';
 import { limits } from './oracles/limits.ts';
 import { replays } from './oracles/replays.ts';
 import { conservation, fencedHandlers, fencedSends, order } from './oracles/safety.ts';
@@ -38,6 +39,7 @@ export const anyScenario: fc.Arbitrary<Scenario> = fc.oneof(
 export interface Result {
   readonly violations: readonly Violation[];
   readonly history: readonly string[];
+  readonly scaling: Readonly<Scaling>;
 }
 
 const TICK_MS = 2_000;
@@ -67,6 +69,7 @@ export async function simulate(scenario: Scenario): Promise<Result> {
   const atTheEnd = [conservation(world), replays(world)];
   for (const oracle of [fencedSends, fencedHandlers, order, attempts, limits, consumer, wakes]) oracle(world);
   for (const box of ['outbox', 'inbox'] as const) progress(world, box);
+  const scaling = instances(world);
   using deployment = new Deployment(world);
 
   let ended = false;
@@ -80,7 +83,7 @@ export async function simulate(scenario: Scenario): Promise<Result> {
   void watch(world, deployment);
   await clock.run(() => ended || world.violations.length > 0);
   if (ended) await playing;
-  const result = { violations: [...world.violations], history: [...world.history] };
+  const result = { violations: [...world.violations], history: [...world.history], scaling: { ...scaling } };
 
   deployment.close();
   const closedAt = clock.now;

@@ -8,7 +8,14 @@ import { BROKER_FAULTS } from './broker.ts';
 import { DATABASE_FAULTS } from './database.ts';
 import { type Deployment, ROLES } from './deployment.ts';
 import { discard, pause, replay, requeue } from './operator.ts';
-import { cancelInHandler, receiveWebhook, scheduleAndCancel, send, sendOneByOne } from './producer.ts';
+import {
+  addJobs,
+  cancelInHandler,
+  receiveWebhook,
+  scheduleAndCancel,
+  send,
+  sendOneByOne,
+} from './producer.ts';
 import { CONSUMED, DESTINATIONS, handlerOf, TYPES } from './settings.ts';
 import { AT_BROKER, IN_HANDLER, type World } from './world.ts';
 
@@ -50,6 +57,11 @@ export const STEPS = {
     weight: 1,
     fields: { to, type },
     run: (fields, world, deployment) => send(world, deployment, { ...fields, keys: 1, count: 300 }),
+  }),
+  'send a backlog of jobs': kind({
+    weight: 1,
+    fields: { type: inboxType, keys: oneOf(0, 1, 30), count: oneOf(12, 60) },
+    run: (fields, world, deployment) => addJobs(world, deployment, { ...fields, inHandler: 'slow' }),
   }),
   'send with a delay': kind({
     weight: 1,

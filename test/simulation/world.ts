@@ -116,7 +116,9 @@ interface Events {
   upset: [process: Process];
   requeued: [message: Message];
   replayed: [message: Message, box: 'outbox' | 'inbox'];
-  woke: [role: string];
+  /** Lambda invokes a function. `running` includes this invocation. */
+  invoked: [role: string, running: number];
+  woke: [role: string, sender: Process];
   /** A wake that starts a run has become visible in its queue. */
   'wake arrived': [role: string];
   /** Time to look at the tables. */

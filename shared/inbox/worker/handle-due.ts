@@ -3,6 +3,7 @@ import { LaneRunner, type TurnTaker } from './lane.ts';
 import { NextTypes } from './next-types.ts';
 import { type HandleOptions, withDefaults } from './options.ts';
 import { Run } from './run.ts';
+import { ScaleOut } from './scale-out.ts';
 import { Surveyor, surveyOf } from './surveyor.ts';
 import type { Counts } from './tally.ts';
 
@@ -28,6 +29,8 @@ export interface HandlingReport extends Readonly<Counts> {
  * 4. **Decide.** If that fails, `job-runner.ts` makes the move that `../attempt/causes.ts` names.
  * 5. **Settle.** `settler.ts` writes the failures and releases.
  *
+ * While every slot is busy, `scale-out.ts` may wake more instances.
+ *
  * The types share their slots. The first type's `store`, `consumer`, `parallelism`, `telemetry` and callbacks serve the
  * whole run. Rejects only when it holds no lease.
  */
@@ -49,19 +52,24 @@ export async function handleDue<Payload, Tx>(
   const lanes = new Map(settings.map((type) => [type.messageType, new LaneRunner(type, run, Boolean(ask))]));
   const surveyor = ask ? new Surveyor(ask, lanes, run, first.telemetry) : undefined;
   const queue: TurnTaker[] = [...(surveyor ? [surveyor] : []), ...lanes.values()];
+  const scaleOut = first.instances && new ScaleOut(run, first.instances);
+  let lastToClaim: LaneRunner<Payload, Tx> | undefined;
 
   while (run.busy || queue.some((lane) => lane.keepsRunGoing)) {
     const lane = takeTurn(queue);
     if (lane) {
       otherFunctions.flush();
       await lane.claim();
+      if (lane instanceof LaneRunner) lastToClaim = lane;
+    } else if (lastToClaim && scaleOut?.wantsLook(lastToClaim)) {
+      await scaleOut.look(lastToClaim);
     } else {
       const changed = await run.nextChange();
       if (!changed) otherFunctions.flush();
     }
   }
   otherFunctions.flush();
-  await Promise.all([otherFunctions.sent(), ...queue.map((lane) => lane.close())]);
+  await Promise.all([otherFunctions.sent(), scaleOut?.sent(), ...queue.map((lane) => lane.close())]);
   run.end();
   if (surveyor?.conclusion) first.onLastSurvey?.(surveyor.conclusion);
   return {

@@ -135,6 +135,21 @@ export class LaneRunner<Payload, Tx> {
     return this.#run.fits(deadline.remainingMs() - marginMs, slowestMs);
   }
 
+  /** `Backlog.couldShare`. Until a message has passed, busy slots may only mean that a service hangs. */
+  get couldShare(): boolean {
+    const { watch, durations, throttle } = this.#state;
+    if (this.#settings.rate || throttle.held || this.#probing || watch.unsaved) return false;
+    return durations.slowestMs !== undefined;
+  }
+
+  /** `Backlog.hasUnclaimed`. The store's answer allows for leased keys, a pause, a hold and an outage. */
+  async hasUnclaimed(): Promise<boolean> {
+    const { store, consumer, messageType } = this.#settings;
+    // The next claim reports a database that fails.
+    const seconds = await store.secondsToNextDue({ consumer, messageType }).catch(() => undefined);
+    return seconds === 0;
+  }
+
   /** Undefined if the rate had no start free. */
   async #take(lease: Deadline): Promise<ClaimResult | undefined> {
     const { store, consumer, messageType, maxBytes, leaseMs, batched, batchSize } = this.#settings;

@@ -12,6 +12,7 @@ import { type Gate, openGate } from '../attempt/slots.ts';
 import type { FullInboxStore, Rate, TypeSurvey } from '../store/store.ts';
 import type { Remembered } from './durations.ts';
 import type { KeepLeased } from './renewal.ts';
+import type { Instances } from './scale-out.ts';
 
 /** What `onFailed` learns besides the message. */
 export interface Ending {
@@ -79,6 +80,8 @@ interface TypeOptions<Payload, Tx> extends Reading<Payload>, HandlingPolicy {
   readonly telemetry?: Telemetry;
   /** Wakes other functions' types that became due in a key. Best effort. */
   readonly wake?: (messageTypes: readonly string[]) => Promise<void>;
+  /** Without it, a run that stays behind wakes no other instance. */
+  readonly instances?: Instances | undefined;
   /** Gets the survey that ended the run, if one did. It saves asking again when the next run is due. */
   readonly onLastSurvey?: (found: readonly TypeSurvey[]) => void;
 }

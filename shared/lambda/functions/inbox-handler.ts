@@ -6,6 +6,7 @@ import type { Remembered } from '../../inbox/worker/durations.ts';
 import { type HandleOptions, type HandlingReport, handleDue } from '../../inbox/worker/handle-due.ts';
 import { secondsToNextStart } from '../../inbox/worker/limits/allowance.ts';
 import { renewedLeases } from '../../inbox/worker/renewal.ts';
+import type { Instances } from '../../inbox/worker/scale-out.ts';
 import { surveyOf } from '../../inbox/worker/surveyor.ts';
 import type { Catalogue } from '../../message/catalogue.ts';
 import type { Message } from '../../message/message.ts';
@@ -147,11 +148,13 @@ async function run<Tx>(started: Started<Tx>, running: Invocation, trigger: Trigg
   const wakers = inboxWakers(started.settings, telemetry.logger);
   if (trigger.sweep) countZeros(telemetry, WATCHED, names);
   const owner = ownerOf(started.settings, running);
+  const waker = ownWaker(started, running);
   let lastSurvey: readonly TypeSurvey[] | undefined;
   const report = await handleDue(
     ...bindTypes(started, running, {
       owner,
       wake: (types) => wakeTypes(wakers, types),
+      instances: running.onHost ? undefined : instancesOf(started.settings, waker),
       onLastSurvey(found) {
         lastSurvey = found;
       },
@@ -159,7 +162,6 @@ async function run<Tx>(started: Started<Tx>, running: Invocation, trigger: Trigg
   );
   const { workLeft, unavailable, limited = false } = report;
   const progress = report.handled + report.retried + report.failed > 0;
-  const waker = ownWaker(started, running);
   // A database that let nothing through is left to the sweep: a wake would only add to its load.
   if (waker && (unavailable === undefined || progress)) {
     const nextDueSeconds = workLeft ? 0 : await secondsToNextDue(started, owner, lastSurvey);
@@ -184,10 +186,16 @@ function ownWaker<Tx>({ settings, types }: Started<Tx>, { telemetry }: Invocatio
   return types.map(({ messageType }) => wakers.get(messageType)).find((found) => found !== undefined);
 }
 
+/** Undefined unless the trigger is known to have a cap. Without one, instances would multiply until the database refused them. */
+function instancesOf({ maxConcurrency }: Settings, waker: Waker | undefined): Instances | undefined {
+  if (maxConcurrency === undefined || waker === undefined) return undefined;
+  return { max: maxConcurrency, wake: () => waker.wake() };
+}
+
 function bindTypes<Tx>(
   { engine, types, oneAtATime, settings, connections, consumer, parallelism }: Started<Tx>,
   { deadline, signal, drainMs, telemetry, onHost, harness }: Invocation,
-  ofRun: Pick<HandleOptions<unknown, Tx>, 'owner' | 'wake' | 'onLastSurvey'>,
+  ofRun: Pick<HandleOptions<unknown, Tx>, 'owner' | 'wake' | 'instances' | 'onLastSurvey'>,
 ): HandleOptions<unknown, Tx>[] {
   const relay = relayWaker(settings, telemetry.logger);
   const wakers = inboxWakers(settings, telemetry.logger);

@@ -61,6 +61,8 @@ export interface Settings {
   readonly messageLease: { readonly minimumSeconds: number; readonly marginSeconds: number };
   /** The parallelism that the stack's connection budget counted. It is also the default. */
   readonly budgetedParallelism?: number | undefined;
+  /** @internal The cap on the instances that a handler's wakes start. Undefined if none is known. */
+  readonly maxConcurrency?: number | undefined;
   /** How long finished rows are kept. Receipts record what an `sqsConsumer` has handled. */
   readonly retention: {
     readonly outboxDays: number;
@@ -188,6 +190,12 @@ export const variables = optional({
    * sets a higher value, Relaybox logs a warning.
    */
   RELAYBOX_HANDLER_PARALLELISM: integer(1, 100),
+  /**
+   * The `MaximumConcurrency` of the handler's wake queue. With it, a backlog
+   * [starts more instances](performance.md#handle-a-burst-faster). It enforces no limit, so set it only if the event
+   * source has one. The construct sets it to `maxConcurrency`, unless you set it or Lambda's 4 KB of variables are full.
+   */
+  RELAYBOX_MAX_CONCURRENCY: integer(1, 1000),
 
   // Leases
   /**
@@ -290,6 +298,7 @@ export function readSettings(environment: Environment = process.env, { ownStore 
       breaker: env.RELAYBOX_BREAKER,
     },
     budgetedParallelism: env.RELAYBOX_HANDLER_PARALLELISM,
+    maxConcurrency: env.RELAYBOX_MAX_CONCURRENCY,
     messageLease: {
       minimumSeconds: env.RELAYBOX_MESSAGE_LEASE_SECONDS,
       marginSeconds: env.RELAYBOX_LEASE_MARGIN_SECONDS,

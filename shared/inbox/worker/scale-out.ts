@@ -1,0 +1,59 @@
+import { Deadline } from '../../core/deadline.ts';
+import type { Run } from './run.ts';
+
+/** How a run gets more instances of its function. */
+export interface Instances {
+  /** The cap that the function's trigger enforces. */
+  readonly max: number;
+  /** Wakes the function. Never rejects. */
+  wake(): Promise<void>;
+}
+
+/** What scaling out asks of a lane. */
+export interface Backlog {
+  /** True if the type's messages would pass on another instance too, as far as this one knows. */
+  readonly couldShare: boolean;
+  /** Asks the store whether another instance could claim a message now. Never rejects. */
+  hasUnclaimed(): Promise<boolean>;
+}
+
+/** The time before a run's first look, and between two. A shorter run is not behind. */
+const LOOK_EVERY_MS = 1_000;
+/** An invocation takes up to ten wakes. A run sends fewer, so they cannot pile up once the function is at its cap. */
+const MAX_WAKES = 3;
+
+/**
+ * Lambda scales on wakes, and a backlog may have only one. So a run that stays behind sends a few more, and each
+ * instance that joins does the same. A run is behind if all its slots are busy while a due message is unclaimed.
+ */
+export class ScaleOut {
+  readonly #run: Pick<Run, 'slots' | 'allowsClaims'>;
+  readonly #instances: Instances;
+  readonly #wakes: Promise<void>[] = [];
+  #nextLook = Deadline.in(LOOK_EVERY_MS);
+
+  constructor(run: Pick<Run, 'slots' | 'allowsClaims'>, instances: Instances) {
+    this.#run = run;
+    this.#instances = instances;
+  }
+
+  /** True if it is time to look at the lane that has filled the slots. */
+  wantsLook(lane: Backlog): boolean {
+    if (this.#wakes.length >= Math.min(MAX_WAKES, this.#instances.max - 1)) return false;
+    if (this.#run.slots.free > 0 || !this.#run.allowsClaims) return false;
+    return lane.couldShare && this.#nextLook.remainingMs() <= 0;
+  }
+
+  /** Sends a wake if the run is behind. Make no claim until it resolves. */
+  async look(lane: Backlog): Promise<void> {
+    const unclaimed = await lane.hasUnclaimed();
+    this.#nextLook = Deadline.in(LOOK_EVERY_MS);
+    // If every job has ended meanwhile, the store may have seen only the next message of a single key.
+    const { free, size } = this.#run.slots;
+    if (unclaimed && free < size) this.#wakes.push(this.#instances.wake());
+  }
+
+  async sent(): Promise<void> {
+    await Promise.all(this.#wakes);
+  }
+}
