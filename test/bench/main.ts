@@ -1,13 +1,13 @@
 import { availableParallelism, cpus } from 'node:os';
 import { Command, Option } from 'commander';
-import { type Report, shown, writeBurdens, writeDocs } from './report.ts';
+import { type Report, shown, writeBurdens, writeBursts, writeDocs } from './report.ts';
 import { Run, say } from './run.ts';
 import { startBenchServer } from './server.ts';
 import { startNetwork } from './stand-ins/network.ts';
 
 /** The files in `scenarios/`, in the order of their rows in the docs. */
 const scenarios =
-  'everyday database single batches keys poison slots memory ingest publish drain add storage footprint cold'.split(
+  'everyday burst database single batches keys poison slots memory ingest publish drain add storage footprint cold'.split(
     ' ',
   );
 
@@ -22,9 +22,10 @@ const options = new Command('npm run bench --')
   .parse()
   .opts<{ only?: string[]; quick?: true; docs?: true }>();
 
-// The other scenarios share their tables, so a part of them would leave rows out.
-if (options.docs && options.only && options.only.join() !== 'database') {
-  say('--docs needs every scenario, or "--only database".');
+/** The other scenarios share their tables, so a part of them would leave rows out. */
+const ownTables: Record<string, typeof writeDocs> = { burst: writeBursts, database: writeBurdens };
+if (options.docs && options.only?.some((name) => !(name in ownTables))) {
+  say('--docs needs every scenario, or only "burst" and "database".');
   process.exit(1);
 }
 
@@ -56,17 +57,19 @@ try {
   await server.stop();
 }
 
-const { goals, figures, burdens, counts, failed } = run;
+const { goals, figures, burdens, bursts, counts, failed } = run;
 const report: Report = {
   setup,
   goals,
   figures,
   burdens,
+  bursts,
   counts,
   failed,
   seconds: Math.round(process.uptime()),
 };
 process.stdout.write(`${JSON.stringify(report)}\n`);
 if (failed.length > 0) say(`Failed: ${failed.join(', ')}. The docs are unchanged.`);
-else if (options.docs) await (options.only ? writeBurdens(report) : writeDocs(report));
+else if (options.docs && options.only) for (const name of options.only) await ownTables[name]?.(report);
+else if (options.docs) await writeDocs(report);
 process.exitCode = failed.length === 0 && (options.quick || goals.every(({ met }) => met)) ? 0 : 1;

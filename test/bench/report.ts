@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import type { Counts } from '../../infra/cost/counts.ts';
+import type { Burst, BurstResult } from './everyday/measurements.ts';
 
 const root = new URL('../../', import.meta.url);
 
@@ -53,12 +54,15 @@ export interface Burden {
   readonly heldBuffers: number;
 }
 
+export type BurstRow = Burst & BurstResult;
+
 export interface Report {
   /** The size of the run, the machine and the versions. */
   readonly setup: string;
   readonly goals: readonly Goal[];
   readonly figures: readonly Figure[];
   readonly burdens: readonly Burden[];
+  readonly bursts: readonly BurstRow[];
   /** Undefined unless the everyday scenario ran. */
   readonly counts: Counts | undefined;
   /** The scenarios that threw. */
@@ -94,6 +98,7 @@ export async function writeDocs(report: Report): Promise<void> {
     ),
   });
   await writeBurdens(report);
+  await writeBursts(report);
   await fill('README.md', { headlines: [headline(figures)] });
   if (counts) await writeCounts(counts);
 }
@@ -106,6 +111,16 @@ export async function writeBurdens({ burdens }: Report): Promise<void> {
   );
   const head = '| Route | WAL, bytes | Commits | Buffers | Buffers under a held snapshot |';
   await fill(MANUAL, { database: [head, '|---|--:|--:|--:|--:|', ...rows] });
+}
+
+/** Replaces the table of how long a burst takes. */
+export async function writeBursts({ bursts }: Report): Promise<void> {
+  const rows = bursts.map(
+    ({ maxConcurrency, parallelism, instances, seconds, floorSeconds }) =>
+      `| ${maxConcurrency} | ${parallelism} | ${instances} | ${shown(seconds)} | ${shown(floorSeconds)} |`,
+  );
+  const head = '| `maxConcurrency` | `parallelism` | Instances at work | Seconds | Floor, in seconds |';
+  await fill(MANUAL, { burst: [head, '|--:|--:|--:|--:|--:|', ...rows] });
 }
 
 /** The cost test makes every table that comes from the counts, and holds the docs to them afterwards. */

@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import type { Counts } from '../../infra/cost/counts.ts';
-import { type Burden, type Figure, type Goal, shown } from './report.ts';
+import { type Burden, type BurstRow, type Figure, type Goal, shown } from './report.ts';
 import { type Bench, median, type Network, type Scenario } from './scenario.ts';
 import type { BenchServer } from './server.ts';
 
@@ -9,6 +9,7 @@ export class Run implements Bench {
   readonly goals: Goal[] = [];
   readonly figures: Figure[] = [];
   readonly burdens: Burden[] = [];
+  readonly bursts: BurstRow[] = [];
   readonly failed: string[] = [];
   counts: Counts | undefined;
   readonly network: Network;
@@ -86,6 +87,13 @@ export class Run implements Bench {
     const { name, walBytes, commits, buffers, heldBuffers } = row;
     say(
       `  ${name}: ${shown(walBytes)} bytes of log, ${shown(commits, 2)} commits, ${shown(buffers)} buffers (${shown(heldBuffers)} under a snapshot)`,
+    );
+  };
+
+  burst: Bench['burst'] = (row) => {
+    this.bursts.push(row);
+    say(
+      `  ${row.instances} instances: ${shown(row.seconds)} s, with a floor of ${shown(row.floorSeconds)} s`,
     );
   };
 

@@ -1,6 +1,6 @@
 import pg from 'pg';
 import type { Counts } from '../../infra/cost/counts.ts';
-import type { Burden, Table } from './report.ts';
+import type { Burden, BurstRow, Table } from './report.ts';
 
 /** Every file in `scenarios/` exports one of these as `scenario`. The file's name is what `--only` takes. */
 export type Scenario = (bench: Bench) => Promise<void>;
@@ -36,6 +36,8 @@ export interface Bench {
   count(counts: Counts): void;
   /** Adds a row to the table of what a message costs the database. */
   burden(row: Burden): void;
+  /** Adds a row to the table of bursts. */
+  burst(row: BurstRow): void;
   /** Records a goal, which fails the run if it is missed. */
   goal(name: string, value: number, is: 'at least' | 'at most', goal: number): void;
 }

@@ -6,7 +6,7 @@ import type { FunctionName, Invoke } from './shop.ts';
 
 /** The construct's defaults for every queue. There is no batching window. */
 const BATCH_SIZE = 10;
-const MAX_CONCURRENCY = 2;
+export const MAX_CONCURRENCY = 2;
 const TIMEOUT_MS = 30_000;
 
 /** A message as a client sends it to SQS. */
@@ -18,6 +18,17 @@ interface Entry {
 }
 
 type Send = Entry & { readonly QueueUrl: string; readonly Entries?: Entry[] };
+
+/** A function's instances, and the queue that triggers it. */
+interface Deployed {
+  readonly idle: Invoke[];
+  readonly queue: object[];
+  readonly maxConcurrency: number;
+  /** How many invocations the trigger allows so far, and how many it has under way. */
+  allowed: number;
+  triggered: number;
+  ramping: boolean;
+}
 
 /** What the cloud has seen since its tally was last taken. */
 export class Tally {
@@ -33,11 +44,13 @@ export class Cloud {
   readonly errors: unknown[] = [];
   readonly #clock: VirtualClock;
   readonly #start: (name: FunctionName) => Invoke;
-  readonly #functions = new Map<FunctionName, { idle: Invoke[]; queue: object[]; triggered: number }>();
+  readonly #functions = new Map<FunctionName, Deployed>();
+  readonly #handlerConcurrency: number;
   #pending = 0;
 
   /** Takes over this thread's SQS clients and its output. `start` makes a new instance of a function. */
-  constructor(clock: VirtualClock, start: (name: FunctionName) => Invoke) {
+  constructor(clock: VirtualClock, start: (name: FunctionName) => Invoke, handlerConcurrency: number) {
+    this.#handlerConcurrency = handlerConcurrency;
     this.#clock = clock;
     this.#start = start;
     Object.assign(SQSClient.prototype, { send: ({ input }: { input: Send }) => this.#send(input) });
@@ -91,7 +104,7 @@ export class Cloud {
 
   #trigger(name: FunctionName): void {
     const fn = this.#function(name);
-    while (fn.queue.length > 0 && fn.triggered < MAX_CONCURRENCY) {
+    while (fn.queue.length > 0 && fn.triggered < fn.allowed) {
       const Records = fn.queue.splice(0, BATCH_SIZE);
       fn.triggered++;
       this.later(MODEL.triggerMs, async () => {
@@ -100,10 +113,21 @@ export class Cloud {
         this.#trigger(name);
       });
     }
+    if (fn.queue.length === 0 || fn.ramping || fn.allowed === fn.maxConcurrency) return;
+    fn.ramping = true;
+    this.later(MODEL.rampMs, () => {
+      fn.ramping = false;
+      fn.allowed++;
+      this.#trigger(name);
+    });
   }
 
-  #function(name: FunctionName) {
-    const fn = this.#functions.get(name) ?? { idle: [], queue: [], triggered: 0 };
+  #function(name: FunctionName): Deployed {
+    const known = this.#functions.get(name);
+    if (known) return known;
+    const maxConcurrency = name === 'handler' ? this.#handlerConcurrency : MAX_CONCURRENCY;
+    const allowed = Math.min(MODEL.firstInvocations, maxConcurrency);
+    const fn = { idle: [], queue: [], maxConcurrency, allowed, triggered: 0, ramping: false };
     this.#functions.set(name, fn);
     return fn;
   }

@@ -4,11 +4,12 @@ import { compileFunction } from 'node:vm';
 import { build } from 'esbuild';
 import pg from 'pg';
 import type { Route } from '../../../infra/cost/counts.ts';
+import { defaults } from '../../../shared/core/defaults.ts';
 import { checkEffects, createEffects, type Numbered, statementPerMessage } from '../contenders/effects.ts';
 import { payload, upTo } from '../scenario.ts';
 import { TABLES_BY_HAND } from './by-hand.ts';
 import { VirtualClock } from './clock.ts';
-import { Cloud, Tally } from './cloud.ts';
+import { Cloud, MAX_CONCURRENCY, Tally } from './cloud.ts';
 import type { functions } from './functions.ts';
 import type { Order, Shop } from './shop.ts';
 import { Wire } from './wire.ts';
@@ -16,10 +17,28 @@ import { Wire } from './wire.ts';
 /** No call reaches it, because the cloud answers them all. */
 const ENDPOINT = 'http://127.0.0.1:9';
 
+/** The handler function. What is left out has the construct's default. */
+interface HandlerSetup {
+  readonly types?: number;
+  readonly maxConcurrency?: number;
+  readonly parallelism?: number;
+  /** How long it waits for each message, as for a call to another service. */
+  readonly handlerMs?: number;
+}
+
 /** Deploys a route on a database with Relaybox's tables. It takes over the thread, so it needs one of its own. */
-export async function deploy(url: string, route: Route, types = 1) {
+export async function deploy(url: string, route: Route, handler: HandlerSetup = {}) {
+  const {
+    types = 1,
+    maxConcurrency = MAX_CONCURRENCY,
+    parallelism = defaults.parallelism,
+    handlerMs,
+  } = handler;
   const messageTypes = upTo(types).map((n) => `order.step${n}`);
-  Object.assign(process.env, environment(url, route, messageTypes));
+  Object.assign(process.env, environment(url, route, messageTypes), {
+    RELAYBOX_MAX_CONCURRENCY: String(maxConcurrency),
+    RELAYBOX_HANDLER_PARALLELISM: String(parallelism),
+  });
   const load = await compileFunctions();
   const admin = new pg.Client(url);
   await admin.connect();
@@ -40,24 +59,32 @@ export async function deploy(url: string, route: Route, types = 1) {
     },
     async handle(tx, payload) {
       const { n } = payload as Numbered;
+      if (handlerMs) await clock.sleep(handlerMs);
       await statementPerMessage((text, values) => tx.query(text, values), [n]);
       latencies.push(clock.now - (committedAt[n] ?? Number.NaN));
     },
   };
   clock.install();
   const wire = new Wire(clock, admin);
-  const cloud = new Cloud(clock, (name) => load()[name](shop));
+  const cloud = new Cloud(clock, (name) => load()[name](shop), maxConcurrency);
   const placed: number[] = [];
   let orders = 0;
 
-  /** Invokes the producer with the next order. The message types take turns. */
-  function placeOrder(): Promise<void> {
+  /** The message types take turns. */
+  function nextOrder(): Order {
     const n = orders++;
     placed.push(n);
-    return cloud.invoke('producer', {
-      messageType: `order.step${n % types}`,
-      payload: { ...payload, n },
-    } satisfies Order);
+    return { messageType: `order.step${n % types}`, payload: { ...payload, n } };
+  }
+
+  /** Invokes the producer with the next order. */
+  function placeOrder(): Promise<void> {
+    return cloud.invoke('producer', nextOrder());
+  }
+
+  /** Adds orders to the inbox in one transaction, which sends one wake. */
+  function importOrders(count: number): Promise<void> {
+    return cloud.invoke('importer', { orders: upTo(count).map(nextOrder) });
   }
 
   /** Runs `work` after each of these times, and lets everything come to rest. Each order must take effect once. */
@@ -75,7 +102,7 @@ export async function deploy(url: string, route: Route, types = 1) {
     return { ...tally, roundTrips: wire.trips, latencies: latencies.splice(0) };
   }
 
-  return { admin, cloud, wire, placeOrder, observe };
+  return { admin, cloud, wire, placeOrder, importOrders, observe };
 }
 
 /** Returns a function that loads another copy of `functions.ts` and of Relaybox. The copies share the npm packages. */

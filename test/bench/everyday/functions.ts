@@ -14,6 +14,7 @@ import type { FunctionName, Invoke, Order, Shop, Transaction } from './shop.ts';
 
 export const functions: Record<FunctionName, (shop: Shop) => Invoke> = {
   producer: (shop) => (shop.route === 'by hand' ? producerByHand(shop) : producer(shop)),
+  importer,
   relay: () => createRelay(),
   ingest: () => createIngest(),
   maintain: () => maintainFor(postgresAdmin)(),
@@ -27,6 +28,20 @@ export const functions: Record<FunctionName, (shop: Shop) => Invoke> = {
     return inboxHandler(Object.fromEntries(shop.messageTypes.map((type) => [type, { handle }])));
   },
 };
+
+function importer(shop: Shop): Invoke {
+  return (event, context) =>
+    withTransaction(
+      async ({ inbox }) => {
+        const { orders } = event as { orders: readonly Order[] };
+        await inbox.add(
+          orders.map((order) => ({ source: 'shop', id: `order-${order.payload.n}`, ...order })),
+        );
+        for (const order of orders) shop.committing(order);
+      },
+      { context },
+    );
+}
 
 function producer(shop: Shop): Invoke {
   return (event, context) =>

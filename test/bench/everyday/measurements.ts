@@ -55,7 +55,7 @@ export async function oneByOne(url: string, route: Route, messages: number): Pro
 
 /** The mean round trips of a handler function with this many types: woken for one message, and swept for none. */
 export async function handlerTrips(url: string, types: number): Promise<{ wake: number; sweep: number }> {
-  const { cloud, wire, observe, placeOrder } = await deploy(url, 'inbox.add', types);
+  const { cloud, wire, observe, placeOrder } = await deploy(url, 'inbox.add', { types });
   await observe([0], placeOrder);
   let ofProducer = 0;
   // The orders are a second apart, so nothing else runs beside the producer.
@@ -66,6 +66,38 @@ export async function handlerTrips(url: string, types: number): Promise<{ wake: 
   });
   const swept = await observe(every(MINUTE_MS, 10), () => cloud.invoke('handler', { sweep: true }));
   return { wake: (woken.roundTrips - ofProducer) / 40, sweep: swept.roundTrips / 10 };
+}
+
+/** A backlog, and the handler function that takes it. */
+export interface Burst {
+  readonly messages: number;
+  readonly handlerMs: number;
+  readonly maxConcurrency: number;
+  readonly parallelism: number;
+}
+
+export interface BurstResult {
+  /** From the commit to the last message. */
+  readonly seconds: number;
+  /** The same if every slot were busy from the start, with nothing but the handler's wait. */
+  readonly floorSeconds: number;
+  /** The most invocations at once. */
+  readonly instances: number;
+}
+
+/** How long a backlog takes that has only one wake. No sweep helps. */
+export async function burst(url: string, { messages, ...handler }: Burst): Promise<BurstResult> {
+  const { observe, importOrders } = await deploy(url, 'inbox.add', handler);
+  // PostgreSQL keeps the real time, in which a busy machine could outlast the usual lease.
+  process.env['RELAYBOX_MESSAGE_LEASE_SECONDS'] = '600';
+  const { invocations, latencies } = await observe([0], () => importOrders(messages));
+  const runs = invocations.filter(({ name }) => name === 'handler');
+  const runningAt = (time: number) => runs.filter(({ at, ms }) => at <= time && time < at + ms).length;
+  return {
+    seconds: Math.max(...latencies) / 1000,
+    floorSeconds: (messages * handler.handlerMs) / 1000 / (handler.maxConcurrency * handler.parallelism),
+    instances: Math.max(...runs.map(({ at }) => runningAt(at))),
+  };
 }
 
 /** The bytes that an idle sweep logs, in the function that logs the most. */

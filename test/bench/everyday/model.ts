@@ -5,4 +5,7 @@ export const MODEL = {
   queueCallMs: 10,
   /** From a visible message to its invocation. */
   triggerMs: 20,
+  /** A trigger starts with up to five invocations at once. While messages wait, it adds 300 a minute. */
+  firstInvocations: 5,
+  rampMs: 200,
 } as const;

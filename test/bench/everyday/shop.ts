@@ -1,7 +1,7 @@
 import type { Route } from '../../../infra/cost/counts.ts';
 import type { InvocationContext } from '../../../shared/lambda/runtime/invocation.ts';
 
-export type FunctionName = 'producer' | 'relay' | 'ingest' | 'handler' | 'consumer' | 'maintain';
+export type FunctionName = 'producer' | 'importer' | 'relay' | 'ingest' | 'handler' | 'consumer' | 'maintain';
 
 export type Invoke = (event: unknown, context: InvocationContext) => Promise<unknown>;
 
