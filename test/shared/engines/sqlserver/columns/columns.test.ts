@@ -85,7 +85,7 @@ describe('the statements and procedures of SQL Server', () => {
   });
 
   it('select what the engine and the stores read', () => {
-    // The operators' readers serve both boxes, and results.pg.test.ts checks their statements.
+    // The operators' readers serve both boxes, and columns.results.pg.test.ts checks their statements.
     const found = misses
       .filter(({ reader }) => !reader.startsWith('shared/operations/'))
       .map(({ by, column, reader }) => `${by} reads ${column} in ${reader}`);
