@@ -162,10 +162,12 @@ export interface DestinationFacts {
   /** This app defines the topic or bus, but no subscription or rule for it. */
   readonly noSubscribers?: boolean;
   readonly standardSubscribers?: readonly string[];
-  /** Whether a topic has the plain format. */
+  /** Whether a topic or a bus has the plain format. */
   readonly plain?: boolean;
   /** A topic's subscriptions that filter on attributes. */
   readonly attributeFilters?: readonly string[];
+  /** A bus's rules for our source that expect the payload's own fields in the detail. */
+  readonly payloadRules?: readonly string[];
   /** Whether its messages have partition keys, as declared. */
   readonly keyed: boolean | undefined;
   readonly queue?: QueueFacts;

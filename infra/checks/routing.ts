@@ -121,7 +121,7 @@ export function checkDestinations({ destinations }: DeploymentFacts): Result[] {
       return fail(
         subject,
         'This is not a valid destination name, so outbox.add will reject it',
-        `use a name of 1 to ${columns.destination} characters that contains only ASCII letters, digits, dots, underscores and hyphens`,
+        `use a name of 1 to ${columns.destination} characters that contains only ASCII letters, digits, dots, underscores and hyphens. If only other programs add its messages, accept this finding instead`,
       );
     if (fifo !== fifoByName)
       return fail(
@@ -139,17 +139,27 @@ export function checkDestinations({ destinations }: DeploymentFacts): Result[] {
   });
 }
 
-/** The default format sends headers as JSON in one attribute. SNS's filters drop a message with a quote in any attribute. */
+/**
+ * The default format sends headers as JSON in one attribute, and SNS's filters drop a message with a quote in any
+ * attribute. On a bus, it moves the payload to `detail.data`.
+ */
 export function checkFilters({ destinations }: DeploymentFacts): Result[] {
-  return destinations.map(({ name, plain, attributeFilters = [] }) => {
+  const upgrade = 'First upgrade the receivers that run a Relaybox older than 0.6.0';
+  return destinations.map(({ name, plain, attributeFilters = [], payloadRules = [] }) => {
     const subject = `destination ${name}`;
-    if (plain || attributeFilters.length === 0)
-      return pass(subject, 'Found no subscription that would lose messages');
-    return warning(
-      subject,
-      `Found a filter on attributes in ${attributeFilters.join(', ')}. In the default format, SNS cannot apply such a filter to a message that has a header, even an inherited one such as baggage. It drops the message, which still counts as published`,
-      "call Destination.topic(topic, { format: 'plain' }). First upgrade the receivers that run a Relaybox older than 0.6.0",
-    );
+    if (!plain && attributeFilters.length > 0)
+      return warning(
+        subject,
+        `Found a filter on attributes in ${attributeFilters.join(', ')}. In the default format, SNS cannot apply such a filter to a message that has a header, even an inherited one such as baggage. It drops the message, which still counts as published`,
+        `call Destination.topic(topic, { format: 'plain' }). ${upgrade}`,
+      );
+    if (!plain && payloadRules.length > 0)
+      return warning(
+        subject,
+        `Found a pattern on a field of the detail in ${payloadRules.join(', ')}. In the default format, the payload is in detail.data, so the pattern does not see its fields`,
+        `call Destination.eventBus(bus, { format: 'plain' }). ${upgrade}`,
+      );
+    return pass(subject, 'Found no subscription or rule that would lose messages');
   });
 }
 

@@ -65,7 +65,7 @@ export function deploymentFacts(relaybox: Parts, props: RelayboxProps): Deployme
         : {
             transport: to.type,
             otherRegion: differs('region', to.resource, relaybox) ? to.resource.env.region : undefined,
-            ...transportFacts(templates, to),
+            ...transportFacts(templates, to, props.source),
           }),
     })),
     deliveries: deliveryFacts(templates, relaybox, props),
@@ -114,7 +114,7 @@ function watchedQueues(templates: Templates, relaybox: Parts) {
   }));
 }
 
-function transportFacts(templates: Templates, to: Destination) {
+function transportFacts(templates: Templates, to: Destination, source: string) {
   if (to instanceof QueueDestination) {
     const queue = queueFacts(templates, to.resource, to.options.queueFacts);
     return { fifo: queue.fifo, fifoByName: isFifo(to.resource), queue };
@@ -135,9 +135,22 @@ function transportFacts(templates: Templates, to: Destination) {
     };
   }
   const { kind, key } = keyOf(templates.of(to.resource));
-  const { keyAllowsEvents = allowsEvents(key) } = (to as EventBusDestination).options;
+  const { keyAllowsEvents = allowsEvents(key), format } = (to as EventBusDestination).options;
   const ownKey = { keyId: key?.path ?? 'a KMS key', allowsEvents: keyAllowsEvents };
-  return { fifo: false, noSubscribers, busEncryption: kind === 'none' ? ('aws' as const) : ownKey };
+  return {
+    fifo: false,
+    noSubscribers,
+    busEncryption: kind === 'none' ? ('aws' as const) : ownKey,
+    plain: format === 'plain',
+    payloadRules: subscribers.filter((rule) => matchesOnPayload(rule, source)).map(({ path }) => path),
+  };
+}
+
+/** A rule that does not name our source may be meant for another program's events. */
+function matchesOnPayload(rule: Resource, source: string): boolean {
+  const fields = Object.keys(rule.read('EventPattern', 'detail') ?? {});
+  const isForUs = [rule.read('EventPattern', 'source')].flat().includes(source);
+  return isForUs && fields.some((field) => !['metadata', 'data', '$or'].includes(field));
 }
 
 function filtersOnAttributes(subscription: Resource): boolean {
