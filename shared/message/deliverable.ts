@@ -49,7 +49,9 @@ function refuseForEventBridge({ messageType, payload }: OutboxRow, plain: boolea
     throw new MessageRefused('messageType', limit, `${messageType.length} characters`);
   }
   if (plain && !payload.startsWith('{')) {
-    const actual = payload.startsWith('[') ? 'an array' : 'a string, a number, a boolean or null';
+    const actual = payload.startsWith('"')
+      ? 'a string (pass the object itself, without JSON.stringify)'
+      : `${payload.startsWith('[') ? 'an array' : 'a number, a boolean or null'} (wrap it in an object)`;
     throw new MessageRefused('payload', 'a JSON object in the plain format on EventBridge', actual);
   }
   const levels = nesting(payload);

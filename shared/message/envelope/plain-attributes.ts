@@ -61,7 +61,7 @@ function checkHeaders(headers: Headers, broker: Broker): void {
   const entries = Object.entries(headers);
   if (entries.length > MAX_HEADERS) {
     const limit = `at most ${MAX_HEADERS} in the plain format, besides traceparent, tracestate and baggage`;
-    throw new MessageRefused('headers', limit, String(entries.length));
+    throw new MessageRefused('headers', limit, `${entries.length} (move the others into the payload)`);
   }
   for (const [name, value] of entries) {
     const field = `headers.${storable(name, 100)}`;
