@@ -90,6 +90,8 @@ export class LaneSession {
   async probe(probe: Probe): Promise<Outage | 'passed' | 'untried'> {
     const message =
       (await this.#readOne({ probe, ...(await this.#whereToProbe(probe)), except: probe.tried })) ??
+      // All were tried. Chance alone could pick the same poison again and again.
+      (await this.#readOne({ probe, sample: 'random', except: probe.tried.slice(-1) })) ??
       (await this.#readOne({ probe, sample: 'random' }));
     if (!message) return 'untried';
     const { answeredAt } = this.#lane.pace;
