@@ -3,7 +3,6 @@ import { execFileSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import type { Counts } from '../../infra/cost/counts.ts';
-import type { Burst, BurstResult } from './everyday/measurements.ts';
 
 const root = new URL('../../', import.meta.url);
 
@@ -52,6 +51,23 @@ export interface Burden {
   readonly buffers: number;
   /** While another session holds a snapshot. */
   readonly heldBuffers: number;
+}
+
+/** A backlog, and the handler function that takes it. */
+export interface Burst {
+  readonly messages: number;
+  readonly handlerMs: number;
+  readonly maxConcurrency: number;
+  readonly parallelism: number;
+}
+
+export interface BurstResult {
+  /** From the commit to the last message. */
+  readonly seconds: number;
+  /** The same if every slot were busy from the start, with nothing but the handler's wait. */
+  readonly floorSeconds: number;
+  /** The most invocations at once. */
+  readonly instances: number;
 }
 
 export type BurstRow = Burst & BurstResult;

@@ -2,7 +2,6 @@ import { spawn } from 'node:child_process';
 import { type IncomingHttpHeaders, request } from 'node:http';
 import { cliMain } from './cli.ts';
 
-
 /** An answer of the console, read to its end. */
 export interface Answer {
   readonly status: number;

@@ -1,5 +1,5 @@
 import { Deadline } from '../../core/deadline.ts';
-import type { Run } from './run.ts';
+import type { Slots } from '../attempt/slots.ts';
 
 /** How a run gets more instances of its function. */
 export interface Instances {
@@ -17,6 +17,12 @@ export interface Backlog {
   hasUnclaimed(): Promise<boolean>;
 }
 
+/** What scaling out asks of the run. */
+interface Running {
+  readonly slots: Slots;
+  readonly allowsClaims: boolean;
+}
+
 /** The time before a run's first look, and between two. A shorter run is not behind. */
 const LOOK_EVERY_MS = 1_000;
 /** An invocation takes up to ten wakes. A run sends fewer, so they cannot pile up once the function is at its cap. */
@@ -27,12 +33,12 @@ const MAX_WAKES = 3;
  * instance that joins does the same. A run is behind if all its slots are busy while a due message is unclaimed.
  */
 export class ScaleOut {
-  readonly #run: Pick<Run, 'slots' | 'allowsClaims'>;
+  readonly #run: Running;
   readonly #instances: Instances;
   readonly #wakes: Promise<void>[] = [];
   #nextLook = Deadline.in(LOOK_EVERY_MS);
 
-  constructor(run: Pick<Run, 'slots' | 'allowsClaims'>, instances: Instances) {
+  constructor(run: Running, instances: Instances) {
     this.#run = run;
     this.#instances = instances;
   }

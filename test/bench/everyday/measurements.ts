@@ -1,6 +1,7 @@
 // Each of these deploys a route, so each needs a thread of its own: call it through `inThread`.
 import { hash } from 'node:crypto';
 import type { Route, Usage } from '../../../infra/cost/counts.ts';
+import type { Burst, BurstResult } from '../report.ts';
 import { logPosition, upTo } from '../scenario.ts';
 import { deploy } from './deployment.ts';
 
@@ -66,23 +67,6 @@ export async function handlerTrips(url: string, types: number): Promise<{ wake: 
   });
   const swept = await observe(every(MINUTE_MS, 10), () => cloud.invoke('handler', { sweep: true }));
   return { wake: (woken.roundTrips - ofProducer) / 40, sweep: swept.roundTrips / 10 };
-}
-
-/** A backlog, and the handler function that takes it. */
-export interface Burst {
-  readonly messages: number;
-  readonly handlerMs: number;
-  readonly maxConcurrency: number;
-  readonly parallelism: number;
-}
-
-export interface BurstResult {
-  /** From the commit to the last message. */
-  readonly seconds: number;
-  /** The same if every slot were busy from the start, with nothing but the handler's wait. */
-  readonly floorSeconds: number;
-  /** The most invocations at once. */
-  readonly instances: number;
 }
 
 /** How long a backlog takes that has only one wake. No sweep helps. */
