@@ -72,7 +72,7 @@ async function advice(
         const known = await findInOutbox(url, service, [...unknown]);
         for (const id of [...known.published, ...known.unfinished]) unknown.delete(id);
         unfinished += known.unfinished.length;
-        const replay = commandFor(given, "replay --outbox --reason 'queue dropped' --yes", url, service);
+        const replay = commandFor(given, "replay --reason 'queue dropped' --yes", url, service);
         for (let at = 0; at < known.published.length; at += IDS_PER_COMMAND)
           commands.push(`  ${replay} ${known.published.slice(at, at + IDS_PER_COMMAND).join(' ')}`);
       } catch (error) {

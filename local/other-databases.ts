@@ -33,6 +33,7 @@ export function otherDatabasesWarning(lines: readonly string[]): string {
     'WARNING: These functions have the address of another database, and will use it:',
     ...lines.map((line) => `  ${line}`),
     "Their schedules and triggers run here too. What they publish goes to this machine's queues, so a poller would take that database's messages away.",
+    "No relay here reads that database's outbox.",
     'If that database is live, press Ctrl-C now. Then synthesise the app with a local address in these variables.',
     '',
   ].join('\n');
