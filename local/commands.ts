@@ -18,6 +18,7 @@ export function shownUrl(url: string, given: Given): string {
   const parsed = URL.parse(url);
   if (parsed === null) return withoutSecrets(url);
   if (parsed.password !== '') parsed.password = HIDDEN_PASSWORD;
+  parsed.search = withoutSecrets(parsed.search);
   return parsed.href;
 }
 
