@@ -4,7 +4,7 @@ import type { Construct } from 'constructs';
 import { defaults } from '../../shared/core/defaults.ts';
 import { HandlerMembers } from '../deprecated/members.ts';
 import { commonOf, type PartProps, sharedOn } from '../deprecated/part-props.ts';
-import { configureIfRoom } from './optional-variable.ts';
+import { declareInstanceCap } from './instance-cap.ts';
 import { defaultTimeout } from './sleep.ts';
 import { Sweep, sweepSeconds } from './sweep.ts';
 import { type HandlerWakes, type WakeOptions, WakeQueue } from './wake-queue.ts';
@@ -73,7 +73,7 @@ export class Handler extends HandlerMembers {
       RELAYBOX_SWEEP_SECONDS: interval.toSeconds() > 60 ? sweepSeconds(interval) : undefined,
     });
     this.wakeQueue.wakes(this.function);
-    configureIfRoom(this, this.function, 'RELAYBOX_MAX_CONCURRENCY', this.wakeQueue.maxConcurrency);
+    declareInstanceCap(this.function, this.wakeQueue);
     // The next message of a key may belong to another handler.
     wakes.grantWake(this.function, consumer);
     this.sweep = new Sweep(this, 'Sweep', {

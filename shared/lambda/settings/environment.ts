@@ -193,7 +193,8 @@ export const variables = optional({
   /**
    * The `MaximumConcurrency` of the handler's wake queue. With it, a backlog
    * [starts more instances](performance.md#handle-a-burst-faster). It enforces no limit, so set it only if the event
-   * source has one. The construct sets it to `maxConcurrency`, unless you set it or Lambda's 4 KB of variables are full.
+   * source has one. The construct sets it to `maxConcurrency`, unless you set it, remove the cap, or fill Lambda's
+   * 4 KB of variables.
    */
   RELAYBOX_MAX_CONCURRENCY: integer(1, 1000),
 
