@@ -33,7 +33,7 @@ export function dumpText({ tables, ...rest }: Dump): string {
     ([table, rows]) => `"${table}": [\n${rows.map((row) => JSON.stringify(row)).join(',\n')}\n]`,
   );
   const text = `${JSON.stringify(rest).slice(0, -1)},"tables": {\n${lines.join(',\n')}\n}}\n`;
-  return text.replace(/file:\/\/[^\s"]*?\/(dist|test)\//g, 'file:///$1/');
+  return text.replace(/(?<=file:\/\/|at |\()\/[^\s"]*?\/(dist|test)\//g, '/$1/');
 }
 
 /** Restores a release's database as if the dump had just been taken, so that its waits and leases still run. */
