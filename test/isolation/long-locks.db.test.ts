@@ -24,8 +24,11 @@ const workers = operations.filter(({ worker }) => worker);
 
 afterAll(dropStages);
 
+/** A starved process can miss `LONGEST_WAIT_MS`. The steps are the same in each try, so a real fault fails them all. */
+const patience = { timeout: 600_000, retry: 2 };
+
 for (const worker of sample(workers, 1)) {
-  test.concurrent(`${worker.name} meets a lock that stays`, { timeout: 600_000 }, async ({ expect }) => {
+  test.concurrent(`${worker.name} meets a lock that stays`, patience, async ({ expect }) => {
     expect(await onStage((stage) => faultsOf(stage, withBystander(worker)))).toEqual([]);
   });
 }

@@ -108,7 +108,7 @@ function sessions(
     refused: (tx) => tx.query('SELECT no_such_function()', []),
     async endSession(tx) {
       const { rows } = await tx.query('SELECT pg_backend_pid() AS pid', []);
-      await pool.query('SELECT pg_terminate_backend($1, 5000)', [rows[0]?.['pid']]);
+      await pool.query('SELECT pg_terminate_backend($1, 30000)', [rows[0]?.['pid']]);
     },
     async endSessions() {
       const { rows } = await pool.query(

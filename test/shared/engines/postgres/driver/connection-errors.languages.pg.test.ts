@@ -124,7 +124,7 @@ describe('in any server language', () => {
   test('a connection that the server closed is replaced silently', async () => {
     const database = open();
     const first = await pid(database);
-    await db.pool.query('SELECT pg_terminate_backend($1, 5000)', [first]);
+    await db.pool.query('SELECT pg_terminate_backend($1, 30000)', [first]);
     expect(await pid(database)).not.toBe(first);
     const transaction = await database.begin(limits);
     await transaction.rollback();

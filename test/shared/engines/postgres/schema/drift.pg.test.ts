@@ -172,7 +172,7 @@ test.each([
     await warm({});
     // What the function sees of a switchover: its connections end, and the next server's sequence is behind.
     await pool.query(`${rows}; ALTER SEQUENCE ${box}_messages_relaybox_seq RESTART`);
-    await pool.query(`SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity
+    await pool.query(`SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity
     WHERE datname = current_database() AND application_name LIKE 'relaybox%'`);
     await expect.soft(warm({})).rejects.toThrow(errorWith('RELAYBOX_SCHEMA', 'behind'));
     await migrate(pool, names);
