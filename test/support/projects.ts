@@ -65,6 +65,9 @@ const native = { server: { deps: { external: [product] } } };
 const replacesModules = (file: string) =>
   /\bvi\.(mock|doMock|resetModules)\(/.test(readFileSync(file, 'utf8'));
 
+/** Stubs, spies, fake clocks and warnings that are printed only once would reach the next file in a shared process. */
+const touchesProcess = (file: string) => /\bvi\b|\bprocess\b|warn|clock/i.test(readFileSync(file, 'utf8'));
+
 const common = { env, ...patience, setupFiles: ['test/support/quiet.ts'], pool: 'forks' };
 const onPostgres = { ...common, provide: { engine: 'postgres' } } as const;
 const CLI = 'test/support/global-cli.ts';
@@ -76,8 +79,12 @@ export function projectsOf(files: readonly string[]): Project[] {
   const mocking = files.filter(replacesModules);
   const needing = (...wanted: ReturnType<typeof needsOf>[]) =>
     files.filter((file) => wanted.includes(needsOf(file)) && !mocking.includes(file));
+  const unit = needing(undefined).filter(touchesProcess);
+  const pure = needing(undefined).filter((file) => !unit.includes(file));
   return [
-    { test: { name: 'unit', ...common, ...native, include: needing(undefined) } },
+    { test: { name: 'unit', ...common, ...native, include: unit } },
+    // Starting a process takes longer than most of these files run.
+    { test: { name: 'pure', ...common, ...native, include: pure, isolate: false } },
     { test: { name: 'tools', ...common, ...native, include: needing('tools') } },
     {
       // Loading and warming up the CDK takes longer than most of these files run, so they share their processes.
