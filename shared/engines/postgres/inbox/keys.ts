@@ -45,7 +45,7 @@ export function sameKey(left: string, right: string): string {
 /** A LATERAL subquery for a key's head: one index lookup, however many rows follow. `but` can exclude a row. */
 export function headOf(names: Names, key: string, but = 'true'): string {
   return `SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
-      i.max_retries, i.lost_leases, i.final_attempt, octet_length(i.payload) AS bytes
+      i.max_retries, i.lost_leases, i.final_attempt, i.created_at_utc, octet_length(i.payload) AS bytes
     FROM ${names.inbox} AS i
     WHERE ${sameKey('i', key)} AND ${standing('i')} AND ${but}
     ORDER BY i.sequence LIMIT 1`;
@@ -141,22 +141,26 @@ const seesEveryCommit = "current_setting('transaction_isolation') NOT IN ('repea
 /**
  * CTEs that point each key `f` in `from` at its head, or delete the key if it has none. They end the lease with the given
  * `token`. The last CTE, `kept`, returns `head_type` and `due`.
+ *
+ * At a raised isolation level, a head that the handler added itself may stand behind messages that its snapshot misses.
+ * `headFrom` must not pass those, so the key then points at `ended`, the sequence of a message that has just ended.
  */
 export function advanceKeys(
   names: Names,
   from: string,
   head = headOf(names, 'f'),
   match = sameKey('k', 'h'),
+  ended = 'k.head_sequence',
 ): string {
   return `heads AS (
   SELECT f.consumer, f.source, f.partition_key, f.token, h.id, h.sequence, h.message_type, h.state, h.next_attempt_at_utc,
-    h.id IS NULL AND ${seesEveryCommit} AS empty
+    h.id IS NULL AND ${seesEveryCommit} AS empty, h.created_at_utc < now() OR ${seesEveryCommit} AS certain
   FROM ${from} AS f LEFT JOIN LATERAL (${head}) AS h ON true
 ), gone AS (
   DELETE FROM ${names.keys} AS k USING heads AS h WHERE ${match} AND h.empty
 ), kept AS (
   UPDATE ${names.keys} AS k SET
-    head_sequence = CASE WHEN h.id IS NULL THEN ${UNKNOWN_HEAD} ELSE coalesce(h.sequence, 0) END,
+    head_sequence = CASE WHEN h.id IS NULL THEN ${UNKNOWN_HEAD} WHEN h.certain THEN coalesce(h.sequence, 0) ELSE ${ended} END,
     head_type = coalesce(h.message_type, k.head_type), blocked = coalesce(h.state = ${FAILED}, false),
     next_attempt_at_utc = CASE WHEN h.state = ${FAILED} THEN NULL ELSE h.next_attempt_at_utc END,
     lock_token = CASE WHEN k.lock_token = h.token THEN NULL ELSE k.lock_token END,

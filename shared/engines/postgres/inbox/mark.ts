@@ -113,6 +113,9 @@ function isHeld(names: Names, match: string, ifLocked: IfLocked): string {
 
 const HELD_KEYS = '(SELECT * FROM given WHERE held)';
 
+/** It rises with each mark, so a key whose handler keeps adding to it does not stay ahead of the others. */
+const FIRST_DONE = '(SELECT coalesce(pg_catalog.min(sequence), 0) FROM done)';
+
 const ONE = ['rowId', 'lockToken'] as const;
 const KEY = ['consumer', 'source', 'partitionKey'] as const;
 
@@ -143,10 +146,10 @@ const markOneAndAdvance = statement({
   prepared: true,
   writes: true,
   sql: (names, $, ifLocked: IfLocked) => `
-WITH done AS (${one(names, $)} RETURNING i.consumer, i.source, i.partition_key, i.xmin AS written_by
+WITH done AS (${one(names, $)} RETURNING i.consumer, i.source, i.partition_key, i.sequence, i.xmin AS written_by
 ), given AS MATERIALIZED (
   SELECT consumer, source, partition_key, ${$.lockToken}::uuid AS token, ${isHeld(names, isKey($), ifLocked)} AS held FROM done
-), ${advanceKeys(names, HELD_KEYS, headOf(names, 'f', `i.id <> ${$.rowId}::uuid`), isKey($))}${result('1', true)}`,
+), ${advanceKeys(names, HELD_KEYS, headOf(names, 'f', `i.id <> ${$.rowId}::uuid`), isKey($), FIRST_DONE)}${result('1', true)}`,
 });
 
 /** Every lease has a new token, so ids and tokens need not be paired, and the statement needs no join. */
@@ -170,9 +173,9 @@ const markManyAndAdvance = statement({
   prepared: true,
   writes: true,
   sql: (names, $, ifLocked: IfLocked) => `
-WITH ${many(names, $.ids, $.rowTokens, 'i.xmin AS written_by')}, given AS MATERIALIZED (
+WITH ${many(names, $.ids, $.rowTokens, 'i.sequence, i.xmin AS written_by')}, given AS MATERIALIZED (
   SELECT g.*, (SELECT k.head_sequence FROM ${names.keys} AS k WHERE ${sameKey('k', 'g')} LIMIT 1) AS head_sequence,
     ${isHeld(names, sameKey('k', 'g'), ifLocked)} AS held
   FROM ${givenKeys($)}
-), ${advanceKeys(names, HELD_KEYS, headFrom(names, 'f', 'f.head_sequence', `i.id <> ALL (${$.ids}::uuid[])`), keyOfHead)}${result(`pg_catalog.cardinality(${$.ids}::uuid[])`, true)}`,
+), ${advanceKeys(names, HELD_KEYS, headFrom(names, 'f', 'f.head_sequence', `i.id <> ALL (${$.ids}::uuid[])`), keyOfHead, FIRST_DONE)}${result(`pg_catalog.cardinality(${$.ids}::uuid[])`, true)}`,
 });

@@ -1,7 +1,12 @@
 /** What a handler's session may be like, and what Relaybox's own statements make of it. */
 import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { Rejected } from '../../../../../shared/core/errors.ts';
-import { closeConnections, inboxHandler, sqsConsumer } from '../../../../../shared/lambda/postgres/index.ts';
+import {
+  closeConnections,
+  inboxBatchHandler,
+  inboxHandler,
+  sqsConsumer,
+} from '../../../../../shared/lambda/postgres/index.ts';
 import { sqsEvent } from '../../../../../shared/testing/events.ts';
 import { postgres } from '../../../../support/engine/postgres.ts';
 import { order, settingsAt } from '../../../../support/engine/tour.ts';
@@ -132,6 +137,70 @@ describe.each(['REPEATABLE READ', 'SERIALIZABLE'])(
       await inboxHandler({ ...once, messageType: 'other' }, async () => {})({});
 
       expect(await states()).toEqual([3, 2]);
+    });
+
+    describe('and adds to its own key', () => {
+      const own = (id: string, partitionKey = 'k') => ({
+        source: 'shop',
+        id,
+        messageType,
+        partitionKey,
+        payload: id,
+      });
+
+      test.each([1, 2])('does not pass a message that arrived during its batch of %i', async (size) => {
+        const given = Array.from({ length: size }, () => inboxRow({ partitionKey: 'k', payload: '"first"' }));
+        await db.inbox.ingest(given);
+        const batches: unknown[][] = [];
+
+        await inboxBatchHandler(once, async (messages, { tx, inbox }) => {
+          await tx.query(isolate);
+          if (batches.push(messages.map(({ payload }) => payload)) > 1) return;
+          await next();
+          await inbox.add(own('last'));
+        })({});
+
+        expect(batches.slice(1).flat()).toEqual(['next', 'last']);
+        expect(await db.count('keys')).toBe(0);
+      });
+
+      test('nor does what its onFailed adds', async () => {
+        await db.inbox.ingest([inboxRow({ partitionKey: 'k', messageType: 'other' })]);
+        await inboxHandler(
+          {
+            ...once,
+            messageType: 'other',
+            onFailedKey: 'skip',
+            onFailed: async (_, { tx, inbox }) => {
+              await tx.query(isolate);
+              await next();
+              await inbox.add(own('last'));
+            },
+          },
+          () => Promise.reject(new Rejected('as asked')),
+        )({});
+        const handled: unknown[] = [];
+
+        await inboxBatchHandler(once, (messages) => handled.push(...messages.map(({ payload }) => payload)))(
+          {},
+        );
+
+        expect(handled).toEqual(['next', 'last']);
+      });
+
+      test('lets another key have its turn during a long chain', async () => {
+        await db.inbox.ingest([inboxRow({ partitionKey: 'k', payload: '"0"' })]);
+        const handled: unknown[] = [];
+
+        await inboxHandler({ ...once, parallelism: 1, batchSize: 1 }, async ({ payload }, { tx, inbox }) => {
+          await tx.query(isolate);
+          if (handled.push(payload) === 1) await next({ partitionKey: 'another' });
+          if (Number(payload) < 8) await inbox.add(own(String(Number(payload) + 1)));
+        })({});
+
+        expect(handled).toHaveLength(10);
+        expect(handled.slice(0, 3)).toContain('next');
+      });
     });
 
     test('works through many keys in one run, and leaves none behind', async () => {

@@ -861,7 +861,7 @@ WITH due AS MATERIALIZED (
   FROM unnest($1::text[], $2::text[], $3::text[], $4::uuid[]) AS g (consumer, source, partition_key, token)
   CROSS JOIN LATERAL (SELECT * FROM "public"."inbox_keys" AS k WHERE k.consumer::text = g.consumer::text AND k.source::text = g.source::text AND k.partition_key::text = g.partition_key::text LIMIT 1) AS k
   CROSS JOIN LATERAL (SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
-      i.max_retries, i.lost_leases, i.final_attempt, octet_length(i.payload) AS bytes
+      i.max_retries, i.lost_leases, i.final_attempt, i.created_at_utc, octet_length(i.payload) AS bytes
     FROM "public"."inbox_messages" AS i
     WHERE i.consumer::text = g.consumer::text AND i.source::text = g.source::text AND i.partition_key::text = g.partition_key::text AND i.partition_key IS NOT NULL AND (i.processed_at_utc IS NULL OR i.blocks_key) AND i.state IN (0, 1, 3) AND true
     ORDER BY i.sequence LIMIT 1) AS h
@@ -1033,11 +1033,11 @@ WITH due AS MATERIALIZED (
   FROM unnest($1::text[], $2::text[], $3::text[], $4::uuid[]) AS g (consumer, source, partition_key, token)
   CROSS JOIN LATERAL (SELECT * FROM "public"."inbox_keys" AS k WHERE k.consumer::text = g.consumer::text AND k.source::text = g.source::text AND k.partition_key::text = g.partition_key::text LIMIT 1) AS k
   CROSS JOIN LATERAL ((SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
-      i.max_retries, i.lost_leases, i.final_attempt, octet_length(i.payload) AS bytes
+      i.max_retries, i.lost_leases, i.final_attempt, i.created_at_utc, octet_length(i.payload) AS bytes
     FROM "public"."inbox_messages" AS i
     WHERE i.consumer::text = g.consumer::text AND i.source::text = g.source::text AND i.partition_key::text = g.partition_key::text AND i.partition_key IS NOT NULL AND (i.processed_at_utc IS NULL OR i.blocks_key) AND i.state IN (0, 1, 3) AND true AND i.sequence >= k.head_sequence
     ORDER BY i.sequence LIMIT 1) UNION ALL (SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
-      i.max_retries, i.lost_leases, i.final_attempt, octet_length(i.payload) AS bytes
+      i.max_retries, i.lost_leases, i.final_attempt, i.created_at_utc, octet_length(i.payload) AS bytes
     FROM "public"."inbox_messages" AS i
     WHERE i.consumer::text = g.consumer::text AND i.source::text = g.source::text AND i.partition_key::text = g.partition_key::text AND i.partition_key IS NOT NULL AND (i.processed_at_utc IS NULL OR i.blocks_key) AND i.state IN (0, 1, 3) AND true
     ORDER BY i.sequence LIMIT 1) LIMIT 1) AS h
@@ -1129,20 +1129,20 @@ CROSS JOIN LATERAL (SELECT * FROM "public"."inbox_keys" AS k WHERE k.consumer::t
 WITH done AS (
 UPDATE "public"."inbox_messages" AS i SET state = 2, processed_at_utc = clock_timestamp(), retry_count = greatest(i.retry_count - 1, 0), lock_token = NULL, locked_until_utc = NULL,
   next_attempt_at_utc = NULL, lost_leases = 0, last_error = NULL
-WHERE i.id = ANY ($1::uuid[]) AND i.lock_token = ANY ($2::uuid[]) AND i.state = 1 AND i.locked_until_utc > clock_timestamp() RETURNING i.xmin AS written_by
+WHERE i.id = ANY ($1::uuid[]) AND i.lock_token = ANY ($2::uuid[]) AND i.state = 1 AND i.locked_until_utc > clock_timestamp() RETURNING i.sequence, i.xmin AS written_by
 ), given AS MATERIALIZED (
   SELECT g.*, (SELECT k.head_sequence FROM "public"."inbox_keys" AS k WHERE k.consumer::text = g.consumer::text AND k.source::text = g.source::text AND k.partition_key::text = g.partition_key::text LIMIT 1) AS head_sequence,
     (SELECT k.xmax FROM "public"."inbox_keys" AS k WHERE k.consumer::text = g.consumer::text AND k.source::text = g.source::text AND k.partition_key::text = g.partition_key::text LIMIT 1) = (SELECT written_by FROM done LIMIT 1) AS held
   FROM unnest($3::text[], $4::text[], $5::text[], $6::uuid[]) AS g (consumer, source, partition_key, token)
 ), heads AS (
   SELECT f.consumer, f.source, f.partition_key, f.token, h.id, h.sequence, h.message_type, h.state, h.next_attempt_at_utc,
-    h.id IS NULL AND current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') AS empty
+    h.id IS NULL AND current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') AS empty, h.created_at_utc < now() OR current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') AS certain
   FROM (SELECT * FROM given WHERE held) AS f LEFT JOIN LATERAL ((SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
-      i.max_retries, i.lost_leases, i.final_attempt, octet_length(i.payload) AS bytes
+      i.max_retries, i.lost_leases, i.final_attempt, i.created_at_utc, octet_length(i.payload) AS bytes
     FROM "public"."inbox_messages" AS i
     WHERE i.consumer::text = f.consumer::text AND i.source::text = f.source::text AND i.partition_key::text = f.partition_key::text AND i.partition_key IS NOT NULL AND (i.processed_at_utc IS NULL OR i.blocks_key) AND i.state IN (0, 1, 3) AND i.id <> ALL ($1::uuid[]) AND i.sequence >= f.head_sequence
     ORDER BY i.sequence LIMIT 1) UNION ALL (SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
-      i.max_retries, i.lost_leases, i.final_attempt, octet_length(i.payload) AS bytes
+      i.max_retries, i.lost_leases, i.final_attempt, i.created_at_utc, octet_length(i.payload) AS bytes
     FROM "public"."inbox_messages" AS i
     WHERE i.consumer::text = f.consumer::text AND i.source::text = f.source::text AND i.partition_key::text = f.partition_key::text AND i.partition_key IS NOT NULL AND (i.processed_at_utc IS NULL OR i.blocks_key) AND i.state IN (0, 1, 3) AND i.id <> ALL ($1::uuid[])
     ORDER BY i.sequence LIMIT 1) LIMIT 1) AS h ON true
@@ -1150,7 +1150,7 @@ WHERE i.id = ANY ($1::uuid[]) AND i.lock_token = ANY ($2::uuid[]) AND i.state = 
   DELETE FROM "public"."inbox_keys" AS k USING heads AS h WHERE k.consumer::text = ANY (ARRAY[h.consumer]) AND k.source::text = ANY (ARRAY[h.source]) AND k.partition_key::text = ANY (ARRAY[h.partition_key]) AND h.empty
 ), kept AS (
   UPDATE "public"."inbox_keys" AS k SET
-    head_sequence = CASE WHEN h.id IS NULL THEN -9223372036854775807 ELSE coalesce(h.sequence, 0) END,
+    head_sequence = CASE WHEN h.id IS NULL THEN -9223372036854775807 WHEN h.certain THEN coalesce(h.sequence, 0) ELSE (SELECT coalesce(pg_catalog.min(sequence), 0) FROM done) END,
     head_type = coalesce(h.message_type, k.head_type), blocked = coalesce(h.state = 3, false),
     next_attempt_at_utc = CASE WHEN h.state = 3 THEN NULL ELSE h.next_attempt_at_utc END,
     lock_token = CASE WHEN k.lock_token = h.token THEN NULL ELSE k.lock_token END,
@@ -1196,14 +1196,14 @@ SELECT FROM "public"."inbox_keys" AS k WHERE k.consumer::text = $1::text AND k.s
 WITH done AS (
 UPDATE "public"."inbox_messages" AS i SET state = 2, processed_at_utc = clock_timestamp(), retry_count = greatest(i.retry_count - 1, 0), lock_token = NULL, locked_until_utc = NULL,
   next_attempt_at_utc = NULL, lost_leases = 0, last_error = NULL
-WHERE i.id = $1::uuid AND i.lock_token = $2::uuid AND i.state = 1 AND i.locked_until_utc > clock_timestamp() RETURNING i.consumer, i.source, i.partition_key, i.xmin AS written_by
+WHERE i.id = $1::uuid AND i.lock_token = $2::uuid AND i.state = 1 AND i.locked_until_utc > clock_timestamp() RETURNING i.consumer, i.source, i.partition_key, i.sequence, i.xmin AS written_by
 ), given AS MATERIALIZED (
   SELECT consumer, source, partition_key, $2::uuid AS token, (SELECT k.xmax FROM "public"."inbox_keys" AS k WHERE k.consumer::text = $3::text AND k.source::text = $4::text AND k.partition_key::text = $5::text LIMIT 1) = (SELECT written_by FROM done LIMIT 1) AS held FROM done
 ), heads AS (
   SELECT f.consumer, f.source, f.partition_key, f.token, h.id, h.sequence, h.message_type, h.state, h.next_attempt_at_utc,
-    h.id IS NULL AND current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') AS empty
+    h.id IS NULL AND current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') AS empty, h.created_at_utc < now() OR current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') AS certain
   FROM (SELECT * FROM given WHERE held) AS f LEFT JOIN LATERAL (SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
-      i.max_retries, i.lost_leases, i.final_attempt, octet_length(i.payload) AS bytes
+      i.max_retries, i.lost_leases, i.final_attempt, i.created_at_utc, octet_length(i.payload) AS bytes
     FROM "public"."inbox_messages" AS i
     WHERE i.consumer::text = f.consumer::text AND i.source::text = f.source::text AND i.partition_key::text = f.partition_key::text AND i.partition_key IS NOT NULL AND (i.processed_at_utc IS NULL OR i.blocks_key) AND i.state IN (0, 1, 3) AND i.id <> $1::uuid
     ORDER BY i.sequence LIMIT 1) AS h ON true
@@ -1211,7 +1211,7 @@ WHERE i.id = $1::uuid AND i.lock_token = $2::uuid AND i.state = 1 AND i.locked_u
   DELETE FROM "public"."inbox_keys" AS k USING heads AS h WHERE k.consumer::text = $3::text AND k.source::text = $4::text AND k.partition_key::text = $5::text AND h.empty
 ), kept AS (
   UPDATE "public"."inbox_keys" AS k SET
-    head_sequence = CASE WHEN h.id IS NULL THEN -9223372036854775807 ELSE coalesce(h.sequence, 0) END,
+    head_sequence = CASE WHEN h.id IS NULL THEN -9223372036854775807 WHEN h.certain THEN coalesce(h.sequence, 0) ELSE (SELECT coalesce(pg_catalog.min(sequence), 0) FROM done) END,
     head_type = coalesce(h.message_type, k.head_type), blocked = coalesce(h.state = 3, false),
     next_attempt_at_utc = CASE WHEN h.state = 3 THEN NULL ELSE h.next_attempt_at_utc END,
     lock_token = CASE WHEN k.lock_token = h.token THEN NULL ELSE k.lock_token END,
@@ -1253,9 +1253,9 @@ RETURNING i.id, i.state = 3 AS ended;
 -- inbox: mark ended | settings restored before it runs
 WITH given AS (SELECT * FROM unnest($1::text[], $2::text[], $3::text[], $4::uuid[]) AS g (consumer, source, partition_key, token)), heads AS (
   SELECT f.consumer, f.source, f.partition_key, f.token, h.id, h.sequence, h.message_type, h.state, h.next_attempt_at_utc,
-    h.id IS NULL AND current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') AS empty
+    h.id IS NULL AND current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') AS empty, h.created_at_utc < now() OR current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') AS certain
   FROM given AS f LEFT JOIN LATERAL (SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
-      i.max_retries, i.lost_leases, i.final_attempt, octet_length(i.payload) AS bytes
+      i.max_retries, i.lost_leases, i.final_attempt, i.created_at_utc, octet_length(i.payload) AS bytes
     FROM "public"."inbox_messages" AS i
     WHERE i.consumer::text = f.consumer::text AND i.source::text = f.source::text AND i.partition_key::text = f.partition_key::text AND i.partition_key IS NOT NULL AND (i.processed_at_utc IS NULL OR i.blocks_key) AND i.state IN (0, 1, 3) AND true
     ORDER BY i.sequence LIMIT 1) AS h ON true
@@ -1263,7 +1263,7 @@ WITH given AS (SELECT * FROM unnest($1::text[], $2::text[], $3::text[], $4::uuid
   DELETE FROM "public"."inbox_keys" AS k USING heads AS h WHERE k.consumer::text = h.consumer::text AND k.source::text = h.source::text AND k.partition_key::text = h.partition_key::text AND h.empty
 ), kept AS (
   UPDATE "public"."inbox_keys" AS k SET
-    head_sequence = CASE WHEN h.id IS NULL THEN -9223372036854775807 ELSE coalesce(h.sequence, 0) END,
+    head_sequence = CASE WHEN h.id IS NULL THEN -9223372036854775807 WHEN h.certain THEN coalesce(h.sequence, 0) ELSE k.head_sequence END,
     head_type = coalesce(h.message_type, k.head_type), blocked = coalesce(h.state = 3, false),
     next_attempt_at_utc = CASE WHEN h.state = 3 THEN NULL ELSE h.next_attempt_at_utc END,
     lock_token = CASE WHEN k.lock_token = h.token THEN NULL ELSE k.lock_token END,
@@ -2650,7 +2650,7 @@ SELECT k.consumer, k.source, k.partition_key,
 FROM (
   SELECT * FROM "public"."inbox_keys" WHERE (consumer, source, partition_key) > ($1, $2, $3) ORDER BY consumer, source, partition_key LIMIT 1000
 ) AS k LEFT JOIN LATERAL (SELECT i.ctid AS tid, i.id, i.sequence, i.message_type, i.state, i.next_attempt_at_utc, i.locked_until_utc, i.retry_count,
-      i.max_retries, i.lost_leases, i.final_attempt, octet_length(i.payload) AS bytes
+      i.max_retries, i.lost_leases, i.final_attempt, i.created_at_utc, octet_length(i.payload) AS bytes
     FROM "public"."inbox_messages" AS i
     WHERE i.consumer::text = k.consumer::text AND i.source::text = k.source::text AND i.partition_key::text = k.partition_key::text AND i.partition_key IS NOT NULL AND (i.processed_at_utc IS NULL OR i.blocks_key) AND i.state IN (0, 1, 3) AND true
     ORDER BY i.sequence LIMIT 1) AS h ON true
