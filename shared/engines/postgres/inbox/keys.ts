@@ -142,8 +142,9 @@ const seesEveryCommit = "current_setting('transaction_isolation') NOT IN ('repea
  * CTEs that point each key `f` in `from` at its head, or delete the key if it has none. They end the lease with the given
  * `token`. The last CTE, `kept`, returns `head_type` and `due`.
  *
- * At a raised isolation level, a head that the handler added itself may stand behind messages that its snapshot misses.
- * `headFrom` must not pass those, so the key then points at `ended`, the sequence of a message that has just ended.
+ * At a raised isolation level, a handler sees the messages that it adds, but not those that arrive meanwhile. So a head
+ * that was created during its transaction may not be the real one. The key then points at `ended`, the sequence of a
+ * message that has ended, and `headFrom` searches from there.
  */
 export function advanceKeys(
   names: Names,

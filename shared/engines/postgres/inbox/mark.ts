@@ -113,7 +113,10 @@ function isHeld(names: Names, match: string, ifLocked: IfLocked): string {
 
 const HELD_KEYS = '(SELECT * FROM given WHERE held)';
 
-/** It rises with each mark, so a key whose handler keeps adding to it does not stay ahead of the others. */
+/**
+ * The lowest sequence that this statement marks. It grows from mark to mark, so a handler that keeps adding to its own
+ * key does not keep that key ahead of the others.
+ */
 const FIRST_DONE = '(SELECT coalesce(pg_catalog.min(sequence), 0) FROM done)';
 
 const ONE = ['rowId', 'lockToken'] as const;

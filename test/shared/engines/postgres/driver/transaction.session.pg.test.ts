@@ -201,6 +201,25 @@ describe.each(['REPEATABLE READ', 'SERIALIZABLE'])(
         expect(handled).toHaveLength(10);
         expect(handled.slice(0, 3)).toContain('next');
       });
+
+      test('lets another key have its turn while chains fill every batch', async () => {
+        await db.inbox.ingest(['a', 'b'].map((partitionKey) => inboxRow({ partitionKey })));
+        const batches: unknown[][] = [];
+
+        await inboxBatchHandler(
+          { ...once, parallelism: 1, batchSize: 2 },
+          async (messages, { tx, inbox }) => {
+            await tx.query(isolate);
+            const keys = messages.map(({ partitionKey }) => String(partitionKey));
+            if (batches.push(keys) === 1) await next();
+            const chains = keys.filter((key) => key !== 'k' && batches.length < 8);
+            await inbox.add(chains.map((key) => own(`${key}${batches.length}`, key)));
+          },
+        )({});
+
+        expect(batches.length).toBeGreaterThanOrEqual(8);
+        expect(batches.slice(0, 3).flat()).toContain('k');
+      });
     });
 
     test('works through many keys in one run, and leaves none behind', async () => {
