@@ -49,7 +49,7 @@ export async function checkSchema(
 /** Whether a security policy filters the table that `name` names. */
 export function hidesRows(name: string): string {
   return `EXISTS (
-    SELECT 1 FROM sys.security_predicates AS f JOIN sys.security_policies AS y ON y.[object_id] = f.[object_id]
+    SELECT 1 FROM sys.security_predicates AS f WITH (NOLOCK) JOIN sys.security_policies AS y WITH (NOLOCK) ON y.[object_id] = f.[object_id]
     WHERE f.[target_object_id] = OBJECT_ID(${name}) AND f.[predicate_type] = 0 AND y.[is_enabled] = 1)`;
 }
 
@@ -69,7 +69,10 @@ export function permissionsOf(names: Names, needed: Needs): { object: string; pe
   });
 }
 
-/** Finds out if a sequence is behind a sample of the unfinished rows. It reads the rows first, because the sequence moves on. */
+/**
+ * Finds out if a sequence is behind a sample of the unfinished rows. It reads the rows first, because the sequence moves on.
+ * The conversion may run on other sequences too, so it is to the widest type that one can have.
+ */
 export async function sequenceDrift(
   database: Database,
   names: Names,
@@ -83,7 +86,7 @@ export async function sequenceDrift(
   const { rows } = await hinted(database, names).query(
     `
 DECLARE @stored BIGINT = (SELECT MAX(r.[Sequence]) FROM (SELECT TOP (5000) t.[Sequence] FROM ${unfinished}) AS r);
-SELECT @stored AS [stored] FROM sys.sequences AS s WHERE s.[object_id] = OBJECT_ID(@p1) AND CONVERT(BIGINT, s.[current_value]) < @stored;`,
+SELECT @stored AS [stored] FROM sys.sequences AS s WITH (NOLOCK) WHERE s.[object_id] = OBJECT_ID(@p1) AND CONVERT(DECIMAL(38, 0), s.[current_value]) < @stored;`,
     [sequence],
   );
   const repair = `DECLARE @sql NVARCHAR(MAX) = (SELECT CONCAT(${literal(`ALTER SEQUENCE ${sequence} RESTART WITH `)}, MAX([Sequence]) + 1000000) FROM ${table}); EXEC (@sql);`;
@@ -141,15 +144,18 @@ async function look(database: Database, names: Names, needed: Needs): Promise<Sc
   };
 }
 
-/** To a login that cannot alter the schema, a missing object looks like one that it has no rights on. */
+/**
+ * To a login that cannot alter the schema, a missing object looks like one that it has no rights on.
+ * The catalog is read without locks, because a scan would wait for an uncommitted change to any other table.
+ */
 function checkSql(names: Names): string {
   return `
 SELECT USER_NAME() AS [login],
-  (SELECT COUNT(*) FROM sys.indexes AS x
-   JOIN sys.index_columns AS c ON c.[object_id] = x.[object_id] AND c.[index_id] = x.[index_id] AND c.[is_included_column] = 0
-   JOIN sys.columns AS n ON n.[object_id] = c.[object_id] AND n.[column_id] = c.[column_id] AND n.[name] = N'Identity'
+  (SELECT COUNT(*) FROM sys.indexes AS x WITH (NOLOCK)
+   JOIN sys.index_columns AS c WITH (NOLOCK) ON c.[object_id] = x.[object_id] AND c.[index_id] = x.[index_id] AND c.[is_included_column] = 0
+   JOIN sys.columns AS n WITH (NOLOCK) ON n.[object_id] = c.[object_id] AND n.[column_id] = c.[column_id] AND n.[name] = N'Identity'
    WHERE x.[object_id] = OBJECT_ID(@p1) AND x.[is_unique] = 1 AND x.[is_disabled] = 0 AND x.[has_filter] = 0
-     AND 1 = (SELECT COUNT(*) FROM sys.index_columns AS k WHERE k.[object_id] = x.[object_id] AND k.[index_id] = x.[index_id] AND k.[is_included_column] = 0)) AS [identity];
+     AND 1 = (SELECT COUNT(*) FROM sys.index_columns AS k WITH (NOLOCK) WHERE k.[object_id] = x.[object_id] AND k.[index_id] = x.[index_id] AND k.[is_included_column] = 0)) AS [identity];
 SELECT v.[Version] AS [version] FROM ${names.version} AS v
 WHERE v.[Step] = N'complete' AND v.[OutboxTable] = @p2 AND v.[InboxTable] = @p3;
 SELECT w.[p] + N' ON OBJECT::' + w.[r] AS [grant]
@@ -160,7 +166,7 @@ SELECT DISTINCT w.[r] AS [name],
   CASE WHEN ${hidesRows('w.[r]')} THEN 1 ELSE 0 END AS [filtered],
   CASE WHEN OBJECT_ID(w.[r]) IS NULL AND HAS_PERMS_BY_NAME(${literal(names.schema)}, 'SCHEMA', 'ALTER') = 1 THEN N'is missing'
     WHEN ${lacksKey('w.[r]')} THEN N'is missing its primary key'
-    WHEN EXISTS (SELECT 1 FROM sys.columns AS c WHERE c.[object_id] = OBJECT_ID(w.[r]) AND c.[name] = N'Sequence' AND c.[default_object_id] = 0
+    WHEN EXISTS (SELECT 1 FROM sys.columns AS c WITH (NOLOCK) WHERE c.[object_id] = OBJECT_ID(w.[r]) AND c.[name] = N'Sequence' AND c.[default_object_id] = 0
       AND c.[object_id] IN (OBJECT_ID(@p1), OBJECT_ID(${literal(names.outbox)}))) THEN N'is missing the default on its Sequence column' END AS [damage]
 FROM OPENJSON(@p4) WITH ([r] NVARCHAR(600) '$.object') AS w;`;
 }

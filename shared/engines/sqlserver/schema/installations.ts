@@ -1,7 +1,7 @@
 import type { Database } from '../driver/database.ts';
 
 const INSTALLATIONS = `
-SELECT SCHEMA_NAME(t.[schema_id]) AS [schema] FROM sys.tables AS t WHERE t.[name] = N'RelayboxSchemaVersion' ORDER BY [schema];`;
+SELECT SCHEMA_NAME(t.[schema_id]) AS [schema] FROM sys.tables AS t WITH (NOLOCK) WHERE t.[name] = N'RelayboxSchemaVersion' ORDER BY [schema];`;
 
 /** The schemas that have Relaybox's version table, as far as this login may see them. */
 export async function installations(database: Database): Promise<string[]> {

@@ -16,9 +16,17 @@ type Values = Map<string, string | null>;
 /** `SET` takes these as lists of names. */
 const LISTS = ['search_path', 'temp_tablespaces'];
 
-/** The application's functions that set something. Ids below 16384 are the server's own. */
+/**
+ * The application's functions that set something. Ids below 16384 are the server's own.
+ *
+ * A `BEGIN ATOMIC` body is stored as a tree, and printing it locks the tables that it reads. So a body that reads a
+ * table is printed only if it calls `set_config`, whose id is 2078 in every version.
+ */
 const FUNCTIONS = String.raw`
-SELECT source FROM pg_catalog.pg_proc, COALESCE(pg_catalog.pg_get_function_sqlbody(oid), prosrc) AS source
+SELECT source FROM pg_catalog.pg_proc, COALESCE(CASE
+  WHEN prosqlbody::pg_catalog.text OPERATOR(pg_catalog.~) ':funcid 2078 '
+    OR prosqlbody::pg_catalog.text OPERATOR(pg_catalog.!~) ':relid [1-9]'
+  THEN pg_catalog.pg_get_function_sqlbody(oid) END, prosrc) AS source
 WHERE oid OPERATOR(pg_catalog.>=) 16384::pg_catalog.oid AND source OPERATOR(pg_catalog.~*) E'set_config|set\\s+local'`;
 
 export class LocalSettings implements SettingsPerTransaction {
