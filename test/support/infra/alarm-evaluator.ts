@@ -72,6 +72,8 @@ function valueAt(alarm: TemplateAlarm, stats: Record<string, TemplateStat>, data
   // A missing value counts as 0 in arithmetic. The same holds for MAX here, because no metric is negative.
   const math = {
     MAX: (list: number[]) => Math.max(...list.map((value) => value || 0)),
+    // CloudWatch drops the result of a division by zero.
+    MIN: (list: number[]) => Math.min(...list.filter(Number.isFinite)),
     FILL: (value: number | undefined, filler: number) => value ?? filler,
   };
   const operands = values.map((value) => (expression.includes('FILL') ? value : (value ?? 0)));
