@@ -18,7 +18,7 @@ import { Database, Destination, Relaybox } from '../../infra/index.ts';
 import { query } from '../../local/database/database.ts';
 import { localClient } from '../../local/stand-ins/sqs.ts';
 import { deleteRecords, receiveRecords } from '../../shared/host/records.ts';
-import { createDatabase, urlAs } from '../support/database.ts';
+import { createEmptyDatabase, urlAs } from '../support/database.ts';
 import { local } from '../support/local.ts';
 import { scratchFolder } from '../support/scratch.ts';
 
@@ -36,7 +36,7 @@ async function paste(command: string, env = {}): Promise<string> {
 
 /** An empty database, and a URL for it that a shell would cut short without quotes. */
 async function ownDatabase(): Promise<string> {
-  const own = await createDatabase();
+  const own = await createEmptyDatabase();
   const user = `${own.name}_user`;
   await own.pool.query(`CREATE ROLE ${user} SUPERUSER LOGIN PASSWORD $p$${decodeURIComponent(PASSWORD)}$p$`);
   onTestFinished(async () => {
@@ -87,7 +87,7 @@ test('with --url, it names what could do harm, and each command that it prints w
   timeout: 300_000,
 }, async () => {
   const folder = scratchFolder();
-  const other = await createDatabase();
+  const other = await createEmptyDatabase();
   onTestFinished(other.drop);
   synth(folder, urlAs(other.url, 'app', 'other-secret'));
   const ownSdk = join(folder, 'functions/poller/node_modules/@aws-sdk/client-own');

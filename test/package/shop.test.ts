@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { Template } from 'aws-cdk-lib/assertions';
 import { expect, inject, it, onTestFinished } from 'vitest';
 import { query } from '../../local/database/database.ts';
-import { createDatabase } from '../support/database.ts';
+import { createEmptyDatabase } from '../support/database.ts';
 import { run } from './outside.ts';
 import { expectOneInvoiceEach, ORDERS, startShop, stopUnderTraffic, warningsOf } from './shop-orders.ts';
 
@@ -53,7 +53,7 @@ it("the shop's stacks have no warning, and its functions wait for their service'
 });
 
 it(`under npm, ${ORDERS} orders pass both services and get one invoice each, also over three stops under traffic`, async () => {
-  const own = await createDatabase();
+  const own = await createEmptyDatabase();
   onTestFinished(() => own.drop());
   const args = ['--app', 'cdk.out', '--no-watch', '--url', own.url];
   const first = await startShop(shop, ...args);

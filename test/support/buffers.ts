@@ -3,6 +3,7 @@ import { afterAll } from 'vitest';
 import { postgresNames } from '../../shared/engines/postgres/names.ts';
 import { migrate } from '../../shared/engines/postgres/schema/migrate.ts';
 import { startPostgres } from '../../shared/testing/postgres.ts';
+import { neighbours } from './neighbours.ts';
 import { until } from './until.ts';
 
 export interface CountingServer {
@@ -20,6 +21,7 @@ export async function countingServer(): Promise<CountingServer> {
   const server = await startPostgres({ durable: false, settings: ['autovacuum=off'] });
   const admin = new pg.Pool({ connectionString: server.url }).on('error', () => undefined);
   afterAll(() => admin.end().finally(() => server.stop()));
+  await admin.query(neighbours);
   await migrate(admin, postgresNames());
   return { url: server.url, admin, buffersSoFar: () => buffersOf(admin) };
 }

@@ -1,11 +1,26 @@
 import { inject } from 'vitest';
+import { neighboursOfReleases } from './neighbours.ts';
 import { createDatabaseOn, type TestDatabase } from './server.ts';
 
 export { asAdmin, type TestDatabase } from './server.ts';
 
-/** Creates an empty database on the run's server. `settings` become the database's defaults, e.g. `{ timezone: 'Asia/Kolkata' }`. */
+/**
+ * Creates a database with an application's objects, and none of Relaybox's. `settings` become the database's defaults,
+ * e.g. `{ timezone: 'Asia/Kolkata' }`.
+ */
 export function createDatabase(settings: Record<string, string> = {}): Promise<TestDatabase> {
-  return createDatabaseOn(inject('postgresUrl'), settings);
+  return createDatabaseOn(inject('postgresUrl'), settings, inject('postgresNeighbours'));
+}
+
+export function createEmptyDatabase(): Promise<TestDatabase> {
+  return createDatabaseOn(inject('postgresUrl'));
+}
+
+/** Like `createDatabase`, for a test that runs an earlier release. */
+export async function createDatabaseForReleases(): Promise<TestDatabase> {
+  const db = await createEmptyDatabase();
+  await db.pool.query(neighboursOfReleases);
+  return db;
 }
 
 /** The same database with another login. */

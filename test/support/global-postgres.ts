@@ -2,13 +2,16 @@ import type { TestProject } from 'vitest/node';
 import { postgresNames } from '../../shared/engines/postgres/names.ts';
 import { migrate } from '../../shared/engines/postgres/schema/migrate.ts';
 import { startPostgres } from '../../shared/testing/postgres.ts';
-import { createDatabaseOn } from './server.ts';
+import { neighbours } from './neighbours.ts';
+import { asAdmin, createDatabaseOn } from './server.ts';
 
 declare module 'vitest' {
   export interface ProvidedContext {
     /** Superuser URL of the PostgreSQL server that all test files share. */
     postgresUrl: string;
-    /** The name of a migrated database on it. Copying that takes a tenth of the time of a migration. */
+    /** The name of a database on it that holds only an application's objects. */
+    postgresNeighbours: string;
+    /** The name of a migrated copy of that one. Copying that takes a tenth of the time of a migration. */
     postgresTemplate: string;
   }
 }
@@ -20,11 +23,18 @@ export default async function setup(project: TestProject): Promise<() => Promise
     ? { url: given, stop: async () => undefined }
     : await startPostgres({ durable: false });
   try {
-    const template = await createDatabaseOn(server.url);
+    const livedIn = await createDatabaseOn(server.url);
+    await asAdmin(livedIn.url, (admin) => admin.query(neighbours));
+    const template = await createDatabaseOn(server.url, {}, livedIn.name);
     await migrate(template.pool, postgresNames()).finally(() => template.pool.end());
     project.provide('postgresUrl', server.url);
+    project.provide('postgresNeighbours', livedIn.name);
     project.provide('postgresTemplate', template.name);
-    return () => template.drop().finally(() => server.stop());
+    return () =>
+      template
+        .drop()
+        .then(livedIn.drop)
+        .finally(() => server.stop());
   } catch (error) {
     await server.stop();
     throw error;

@@ -20,7 +20,7 @@ export async function createMigratedDatabase(
   const created = await createDatabaseOn(
     inject('postgresUrl'),
     settings,
-    plain ? inject('postgresTemplate') : undefined,
+    inject(plain ? 'postgresTemplate' : 'postgresNeighbours'),
   );
   const names = postgresNames(tables);
   if (!plain) await migrate(created.pool, names);

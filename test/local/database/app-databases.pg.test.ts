@@ -5,7 +5,7 @@ import { expect, inject, onTestFinished, test, vi } from 'vitest';
 import { Cleanup } from '../../../local/cleanup.ts';
 import { AppDatabases } from '../../../local/database/app-databases.ts';
 import { type AppDatabase, query } from '../../../local/database/database.ts';
-import { createDatabase, urlAs } from '../../support/database.ts';
+import { createEmptyDatabase, urlAs } from '../../support/database.ts';
 import { scratchFolder } from '../../support/scratch.ts';
 
 const server = inject('postgresUrl');
@@ -29,7 +29,7 @@ function start(url: string | undefined, ...migrations: string[]) {
 }
 
 async function ownDatabase() {
-  const own = await createDatabase();
+  const own = await createEmptyDatabase();
   onTestFinished(async () => {
     const beside = await query(
       'postgres',

@@ -4,11 +4,11 @@ import { drizzle } from 'drizzle-orm/node-postgres';
 import { migrate as drizzleMigrate } from 'drizzle-orm/node-postgres/migrator';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { migrate } from '../../../local/database/migrations.ts';
-import { createDatabase } from '../../support/database.ts';
+import { createEmptyDatabase } from '../../support/database.ts';
 import { scratchFolder } from '../../support/scratch.ts';
 
 async function project(files: Record<string, string>) {
-  const { url, pool, drop } = await createDatabase();
+  const { url, pool, drop } = await createEmptyDatabase();
   onTestFinished(drop);
   const folder = join(scratchFolder(), 'db');
   const write = (more: Record<string, string>): void => {
