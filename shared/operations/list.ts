@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { Deadline } from '../core/deadline.ts';
+import { errorText, isError } from '../core/error-text.ts';
 import { fromText } from '../core/input.ts';
 import type { ListQuery, Operations, SortColumn } from './port.ts';
 import { groupId, patternOf } from './reasons.ts';
@@ -12,6 +13,9 @@ import type { Filter } from './selection/filters.ts';
 const SCAN_ROWS = 5000;
 /** After this long, the search for a rare group returns what it has, with a cursor. */
 const SEARCH_MS = 5000;
+
+/** PostgreSQL's statement timeout, mssql's request timeout, and our own limit on a call. */
+const TIMED_OUT = /\(57014\)|Request failed to complete|did not answer within/;
 
 /** One page of the messages in a state. Never returns payloads. */
 export async function list(
@@ -29,13 +33,23 @@ export async function list(
   let after = request.after === undefined ? undefined : decodeCursor(request.after, query);
   // One extra row shows whether there is a next page.
   for (let size = limit + 1; ; size = Math.min(size * 2, SCAN_ROWS)) {
-    const rows = await store.list({ ...query, after, limit: size });
+    const rows = await store.list({ ...query, after, limit: size }).catch((error: unknown) => {
+      throw withAdvice(error, query);
+    });
     found.push(...rows.filter((row) => !group || groupId(patternOf(row.textOrNull('last_error'))) === group));
     if (found.length > limit) return page(cursorOf(found[limit - 1], query));
     if (rows.length < size) return page();
     after = cursorOf(rows.at(-1), query);
     if (deadline.remainingMs() <= 0) return page(after);
   }
+}
+
+/** History is indexed only by time, so a filter that matches little reads all of it. The error keeps its class and code. */
+function withAdvice(error: unknown, { state }: ListQuery): unknown {
+  const readsHistory = state === 'processed' || state === 'discarded';
+  if (readsHistory && isError(error) && TIMED_OUT.test(errorText(error)))
+    error.message += '. The history may be too long to search. Choose a shorter period, as with --since 1h';
+  return error;
 }
 
 /** `order: 'id'` follows the index of Failed messages, so every page costs the same. */
