@@ -97,7 +97,7 @@ test("a statement does not get the deadline of another message's invocation", as
   const handling = <Result>(ms: number, work: () => Result) =>
     untilDeadline(Deadline.in(ms), () => withMessageContext({ headers: {} }, work));
   const transaction = await db.inbox.begin({ idleMs: 30_000, lockMs: 30_000, statementMs: 30_000 });
-  const scope = handling(900_000, () => new TransactionScope(() => transaction));
+  const scope = await handling(900_000, () => new TransactionScope(() => transaction));
   const limitMs = await handling(-1, () => scope.use(() => timeLimit(5_000)));
   await transaction.rollback();
   expect(limitMs).toBe(5_000);
