@@ -70,7 +70,7 @@ export function recordsOf(
 /** The error for an event that a function does not take. It names the kind of event and none of its content. */
 export function wrongEvent(event: unknown, who: string, takes: string): ConfigurationError {
   return new ConfigurationError(
-    `${who} was invoked with ${kindOf(event)}, but it expects ${takes}. Send other events to an SQS queue, and read that queue with an inbox or an sqsConsumer.`,
+    `${who} was invoked with ${kindOf(event)}, but it expects ${takes}. Send other events to an SQS queue, and read that queue with an inbox or an sqsConsumer. For another broker, such as Amazon MQ or Kafka, call inbox.add in a function of your own: see docs/guides/use-your-own-publisher.md#receive-from-another-broker`,
   );
 }
 
