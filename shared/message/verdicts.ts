@@ -11,6 +11,8 @@ export interface Refusal {
 
 type Stored = Pick<OutboxRow, 'payload'>;
 
+type Retake = (message: Pick<NewMessage, 'messageType' | 'payload'>, index: number) => void;
+
 /**
  * Validates the messages of one add, in order. Schemas that answer at once run at the call. An async schema may ask a
  * database or a service, so the messages behind it wait, and run one at a time.
@@ -31,12 +33,27 @@ export class Verdicts {
     else this.#open = this.#check(message, index);
   }
 
-  /** @param rows what was serialised at the call */
-  async firstRefusal(rows: readonly Stored[]): Promise<Refusal | undefined> {
+  /**
+   * @param rows what was serialised at the call
+   * @param retake serialises a message again. A schema may change a payload in place, as Ajv does to remove fields
+   */
+  async firstRefusal(rows: readonly Stored[], retake: Retake): Promise<Refusal | undefined> {
     let refusal = await this.#open;
     for (const [index, message] of this.#waiting)
-      refusal ??= await this.#check(asAtCall(message, rows[index]), index);
+      refusal ??= await this.#checkLate(asAtCall(message, rows[index]), index, retake);
     return refusal;
+  }
+
+  /** Takes only the changes that a schema makes before it first waits. A later change could be the caller's. */
+  async #checkLate(message: NewMessage, index: number, retake: Retake): Promise<Refusal | undefined> {
+    const before = jsonOf(message.payload);
+    const verdict = this.#check(message, index);
+    try {
+      if (jsonOf(message.payload) !== before) retake(message, index);
+    } catch (error) {
+      return (await verdict) ?? { error, index };
+    }
+    return await verdict;
   }
 
   #check(message: NewMessage, index: number): Promise<Refusal | undefined> | undefined {
@@ -53,14 +70,14 @@ export class Verdicts {
 
 /** A schema gets the caller's own payload, unless that has changed since the call. It then gets the one that is stored. */
 function asAtCall(message: NewMessage, row: Stored | undefined): NewMessage {
-  if (row === undefined || serialisesAs(message.payload, row.payload)) return message;
+  if (row === undefined || jsonOf(message.payload) === row.payload) return message;
   return { ...message, payload: JSON.parse(row.payload) };
 }
 
-function serialisesAs(payload: unknown, text: string): boolean {
+function jsonOf(payload: unknown): string | undefined {
   try {
-    return serialisePayload(payload) === text;
+    return serialisePayload(payload);
   } catch {
-    return false;
+    return undefined;
   }
 }

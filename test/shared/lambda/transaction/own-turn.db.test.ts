@@ -71,6 +71,24 @@ describe.each([
     );
   });
 
+  it('stores what an async schema changes in place, for every message of a list', async () => {
+    const validate = async (value) => {
+      value.to = value.to.trim();
+      return { value };
+    };
+    const messages = mailWith({ '~standard': { version: 1, vendor: 'own', validate } });
+    const list = NAMES.map((to) => mail({ to: ` ${to} ` }));
+    await withTransaction(
+      (boxes) => {
+        const adding = add(boxes, list);
+        Object.assign(list[2].payload, { to: 'changed by the caller' });
+        return adding;
+      },
+      { settings, messages },
+    );
+    expect((await stored()).sort()).toEqual(NAMES.map((to) => [to, to]));
+  });
+
   it('runs an async schema on one message of a list at a time', async () => {
     let [running, most] = [0, 0];
     const lookUp = async () => {
