@@ -15,6 +15,7 @@ const versions = {
   jest: '30.2.0',
   pnpm: '12.21.0',
   publint: '0.3.25',
+  webpack: '5.114.4',
   yarn: '1.22.22',
 };
 
