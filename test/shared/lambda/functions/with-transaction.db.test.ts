@@ -39,6 +39,7 @@ it('says to leave out tx where a box is bound to it, and the transaction goes on
       await expect(call(tx, message)).rejects.toMatchObject({
         code: 'RELAYBOX_MESSAGE_REFUSED',
         field: 'tx',
+        stack: expect.stringMatching(/^MessageRefused: Call \w+box\.\w+\(\w+\) without tx\./),
       });
     await outbox.add(message);
   }, options);
