@@ -1,5 +1,5 @@
 import pg from 'pg';
-import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { makeProgram } from '../../../../../cli/program.ts';
 import { needs, rightsOf, type WorkerKind, workers } from '../../../../../shared/engines/common/grants.ts';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
@@ -197,4 +197,51 @@ test('from PostgreSQL 16, only an inherited rds_iam counts as a lock-out', async
     `REVOKE rds_iam FROM ${user} GRANTED BY ${master}; GRANT ${user} TO ${master} WITH INHERIT TRUE`,
   );
   await expect(iamLogin()).rejects.toMatchObject({ code: 'P0001' });
+});
+
+describe('a login that goes back from IAM to a password', () => {
+  const [user, other] = [`grants_${process.pid}_back`, `grants_${process.pid}_other`];
+  const database = connect({ url: db.url });
+  const setUp = (password?: string, as = database) => createLogin(as, names, { for: [], user, password });
+  const stateSql = `SELECT pg_has_role(oid, 'rds_iam', 'MEMBER') AS iam, shobj_description(oid, 'pg_authid') AS comment
+    FROM pg_roles WHERE rolname = '${user}'`;
+  const state = async () => (await admin.query(stateSql)).rows[0];
+  afterEach(() => admin.query(`DROP OWNED BY ${user}; DROP ROLE IF EXISTS ${user}, ${other}`));
+  afterAll(() => database.end());
+
+  test('leaves rds_iam, and keeps its own comment', async () => {
+    await setUp('x');
+    await admin.query(`COMMENT ON ROLE ${user} IS 'The team''s'`);
+    await setUp();
+    await setUp();
+    expect(await setUp('x')).toEqual([]);
+    expect(await state()).toEqual({ iam: false, comment: "The team's" });
+  });
+
+  test.each([
+    ['directly', `GRANT rds_iam TO ${user}`],
+    ['through a group', `CREATE ROLE ${other} IN ROLE rds_iam ROLE ${user}`],
+  ])(
+    'keeps a membership that a person granted %s, and prints the statement that ends it',
+    async (_, grant) => {
+      await setUp();
+      await setUp('x');
+      await admin.query(grant);
+      await setUp();
+      const [warning = ''] = await setUp('x');
+      expect(await state()).toEqual({ iam: true, comment: null });
+      await admin.query(warning.slice(warning.indexOf('REVOKE')));
+      expect(await state()).toMatchObject({ iam: false });
+    },
+  );
+
+  test("gets a warning if the migration's login may not revoke the grant", async ({ skip }) => {
+    await setUp();
+    skip(Number((await admin.query('SHOW server_version_num')).rows[0].server_version_num) < 160_000);
+    await admin.query(`CREATE ROLE ${other} LOGIN CREATEROLE PASSWORD 'x';
+      GRANT ${user} TO ${other} WITH ADMIN TRUE, INHERIT FALSE, SET FALSE`);
+    const weaker = connect({ url: urlAs(db.url, other, 'x') });
+    const warnings = await setUp('x', weaker).finally(() => weaker.end());
+    expect(warnings).toEqual([expect.stringContaining(`REVOKE "rds_iam" FROM "${user}";`)]);
+  });
 });
