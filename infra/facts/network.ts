@@ -7,7 +7,7 @@ import type { Database } from '../constructs/database.ts';
 import { admits, type Location, locationOf } from './location.ts';
 import { allows } from './policies.ts';
 import { covers, HTTPS, letsOut, rulesOf } from './security-groups.ts';
-import { anyOf, at, definitionOf, flatten, type Resource, type Templates } from './template.ts';
+import { type Answer, anyOf, at, definitionOf, flatten, type Resource, type Templates } from './template.ts';
 
 /** What the functions call in each service. */
 export const ACTIONS: Readonly<Record<AwsService, string>> = {
@@ -25,7 +25,19 @@ export function vpcFacts(templates: Templates, vpc: ec2.IVpc, relay: IFunction, 
     const path = inVpc && definitionOf(fn) ? pathFrom(templates, vpc, fn) : own;
     return isDeepStrictEqual(path, own) ? [] : { function: fn.node.path, ...path };
   });
-  return { kind: 'vpc', id: vpc.node.path, ...own, elsewhere };
+  return {
+    kind: 'vpc',
+    id: vpc.node.path,
+    ...own,
+    elsewhere,
+    deniesBusLookup: deniesBusLookup(templates, vpc, relay),
+  };
+}
+
+function deniesBusLookup(templates: Templates, vpc: ec2.IVpc, relay: IFunction): boolean {
+  return endpointsOf(templates, vpc)
+    .filter((endpoint) => serviceOf(endpoint) === 'events' && endpoint.read('PrivateDnsEnabled') === true)
+    .some((endpoint) => policyAllows(endpoint, relay, 'events:DescribeEventBus') === false);
 }
 
 /** Whether the relay's security groups let your publisher out. An imported group counts as open, as in `blocksHttps`. */
@@ -57,9 +69,7 @@ export function reachesDatabase(templates: Templates, from: Location, database: 
 function pathFrom(templates: Templates, vpc: ec2.IVpc, fn: IFunction) {
   const location = locationOf(templates, fn);
   const routes = location.subnets.map((subnet) => subnet && routeOf(subnet));
-  const endpoints = templates
-    .referring('EC2::VPCEndpoint', 'VpcId', vpc, vpc.vpcId)
-    .flatMap((each) => endpointFacts(each, fn, location) ?? []);
+  const endpoints = endpointsOf(templates, vpc).flatMap((each) => endpointFacts(each, fn, location) ?? []);
   return {
     // One subnet without a route is enough to make invocations fail at random.
     route: (['internet-gateway', 'none', undefined, 'nat'] as const).find((worst) => routes.includes(worst)),
@@ -84,19 +94,31 @@ function routeOf(subnet: Resource): RouteFacts {
 }
 
 function endpointFacts(endpoint: Resource, fn: IFunction, from: Location): EndpointFacts | undefined {
-  const name = flatten(endpoint.read('ServiceName'), () => '');
-  const service = (Object.keys(ACTIONS) as AwsService[]).find((each) => name.split('.').includes(each));
+  const service = serviceOf(endpoint);
   if (service === undefined) return undefined;
   const groups = endpoint.list('SecurityGroupIds').map((id) => endpoint.find('EC2::SecurityGroup', id));
   const httpsRules = (group: Resource) =>
     rulesOf(group, 'SecurityGroupIngress').filter((rule) => covers(rule, HTTPS));
   const dns = endpoint.read('PrivateDnsEnabled') ?? false;
-  const request = { principal: fn.role ?? fn, actions: [ACTIONS[service]] };
   return {
     service,
     privateDns: typeof dns === 'boolean' ? dns : undefined,
     admits:
       groups.length === 0 ? undefined : anyOf(groups.map((each) => each && admits(httpsRules(each), from))),
-    policyAllows: endpoint.read('PolicyDocument') === undefined || allows(endpoint, request),
+    policyAllows: policyAllows(endpoint, fn, ACTIONS[service]),
   };
+}
+
+function endpointsOf(templates: Templates, vpc: ec2.IVpc): Resource[] {
+  return templates.referring('EC2::VPCEndpoint', 'VpcId', vpc, vpc.vpcId);
+}
+
+function serviceOf(endpoint: Resource): AwsService | undefined {
+  const name = flatten(endpoint.read('ServiceName'), () => '');
+  return (Object.keys(ACTIONS) as AwsService[]).find((each) => name.split('.').includes(each));
+}
+
+function policyAllows(endpoint: Resource, fn: IFunction, action: string): Answer {
+  if (endpoint.read('PolicyDocument') === undefined) return true;
+  return allows(endpoint, { principal: fn.role ?? fn, actions: [action] });
 }

@@ -33,7 +33,7 @@ describe('the report', () => {
           Fix: set inboxes: [{ …, queueFacts: { deadLetterQueue: { maxReceiveCount } } }].
         WARNING order · destination orders
           This destination does not preserve order, so its messages may arrive out of order even though they have partition keys.
-          Fix: use FIFO end to end, or make the handlers tolerate out-of-order messages."
+          Fix: use FIFO end to end, or make the handlers tolerate out-of-order messages. If the stack is already deployed, first read docs/guides/change-a-running-stack.md#switch-to-fifo."
     `);
   });
 

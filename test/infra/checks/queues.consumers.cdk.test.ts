@@ -22,7 +22,7 @@ describe('receipt retention', () => {
     ).toMatchInlineSnapshot(`
       "  FAIL receipt-retention · App/Relaybox/Emails
           Receipts are kept for 22 days, but a duplicate can still arrive after 4 days in App/Emails + 14 days in App/IncomingDead + 4 days after a redrive = 22 days. The message would then be handled twice.
-          Fix: set maintenance: { receiptRetention: Duration.days(23) }, or shorten the queues' retention periods."
+          Fix: set maintenance: { receiptRetention: Duration.days(23) }, or shorten the queues' retention periods, which deletes their older messages."
     `);
   });
 
@@ -122,7 +122,7 @@ describe('two consumers', () => {
     expect(messageOf(facts, 'handlers', 'the default consumer')).toMatchInlineSnapshot(`
       "  WARNING handlers · the default consumer
           2 functions share this consumer name: App/A, App/B. If two of these functions receive the same message, the second skips it as a duplicate.
-          Fix: give each function its own consumer name in addConsumer."
+          Fix: give each function its own consumer name in addConsumer. If the stack is already deployed, first read docs/guides/change-a-running-stack.md#name-a-consumer-or-a-source."
     `);
   });
 

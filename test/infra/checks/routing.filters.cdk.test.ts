@@ -6,12 +6,38 @@ import { answerOn, findings } from '../../support/infra/findings.ts';
 vi.setConfig({ testTimeout: 120_000 });
 
 const filterPolicy = { 'relaybox-type': ['order.placed'] };
+const bySource = (...choices: unknown[]) => ({ 'relaybox-source': choices });
 
 test.each<[string, string, 'relaybox' | 'plain', Partial<sns.CfnSubscriptionProps>]>([
   ['WARNING', 'a filter on attributes', 'relaybox', { filterPolicy }],
   ['PASS', 'a filter on attributes', 'plain', { filterPolicy }],
   ['PASS', 'a filter on the body', 'relaybox', { filterPolicy, filterPolicyScope: 'MessageBody' }],
   ['PASS', 'an empty filter', 'relaybox', { filterPolicy: {} }],
+  ['WARNING', 'a filter on our source', 'plain', { filterPolicy: bySource('orders') }],
+  [
+    'WARNING',
+    'a filter on the key',
+    'plain',
+    { filterPolicy: { 'relaybox-partition-key': [{ prefix: 'eu' }] } },
+  ],
+  [
+    'PASS',
+    'a filter on other sources',
+    'plain',
+    { filterPolicy: bySource('a', { 'anything-but': 'orders' }) },
+  ],
+  [
+    'PASS',
+    'a filter that allows no source',
+    'plain',
+    { filterPolicy: bySource('orders', { exists: false }) },
+  ],
+  [
+    'PASS',
+    'a filter for both formats',
+    'plain',
+    { filterPolicy: { $or: [bySource('orders'), filterPolicy] } },
+  ],
   ['PASS', 'no filter', 'relaybox', {}],
 ])('%s for %s in the format %s', (answer, _, format, filter) => {
   const found = findings((stack) => {
@@ -28,6 +54,19 @@ test.each<[string, string, 'relaybox' | 'plain', object]>([
   ['WARNING', "a rule on a payload's field", 'relaybox', byRegion],
   ['PASS', "a rule on a payload's field", 'plain', byRegion],
   ['PASS', 'a rule on detail.data', 'relaybox', { source: ['shop'], detail: { data: { region: ['eu'] } } }],
+  ['WARNING', 'a rule on the mark', 'plain', { source: ['shop'], detail: { metadata: { relaybox: ['1'] } } }],
+  [
+    'WARNING',
+    'a rule on _relaybox',
+    'relaybox',
+    { source: ['shop'], detail: { _relaybox: { type: ['a'] } } },
+  ],
+  [
+    'PASS',
+    "a rule on a payload's own data",
+    'plain',
+    { source: ['shop'], detail: { data: { region: ['eu'] } } },
+  ],
   ['PASS', "a rule for another program's events", 'relaybox', { ...byRegion, source: ['other'] }],
 ])('%s for %s in the format %s', (answer, _, format, eventPattern) => {
   const found = findings((stack) => {
@@ -37,4 +76,26 @@ test.each<[string, string, 'relaybox' | 'plain', object]>([
     return { source: 'shop', destinations: { out: Destination.eventBus(bus, { format }) } };
   });
   expect(answerOn(found, 'filters · destination out')).toBe(answer);
+});
+
+test('the advice to choose plain names the subscriptions and rules that it would break', () => {
+  const found = findings((stack) => {
+    const [topic, bus] = [new sns.Topic(stack, 'Topic'), new events.EventBus(stack, 'Bus')];
+    const { topicArn } = topic;
+    new sns.CfnSubscription(stack, 'Audit', { topicArn, protocol: 'email', filterPolicy: bySource('shop') });
+    const rule = (id: string, eventPattern: object, inputPath = '$') => {
+      const targets = [{ id, arn: 'arn:aws:sqs:us-east-1:111122223333:orders', inputPath }];
+      new events.CfnRule(stack, id, { eventBusName: bus.eventBusName, eventPattern, targets });
+    };
+    rule('Payload', byRegion);
+    rule('Pattern', { detail: { data: { region: ['eu'] } } });
+    rule('Path', { source: ['shop'] }, '$.detail.data');
+    rule('Foreign', { source: ['other'] }, '$.detail.data');
+    return {
+      source: 'shop',
+      destinations: { topic: Destination.topic(topic), bus: Destination.eventBus(bus) },
+    };
+  }).join('\n');
+  expect(found).toContain('change App/Audit, because');
+  expect(found).toContain('change App/Pattern, App/Path, because');
 });

@@ -90,7 +90,7 @@ describe('inbox retention', () => {
     expect(messageOf(facts, 'inbox-retention', 'inbox of payments')).toMatchInlineSnapshot(`
       "  FAIL inbox-retention · inbox of payments
           Inbox rows are kept for 22 days, but a duplicate can still arrive after 4 days in App/Incoming + 14 days in App/IncomingDead + 4 days after a redrive = 22 days. The message would then be handled twice.
-          Fix: set maintenance: { inboxRetention: Duration.days(23) }, or shorten the queues' retention periods."
+          Fix: set maintenance: { inboxRetention: Duration.days(23) }, or shorten the queues' retention periods, which deletes their older messages."
     `);
   });
 
