@@ -118,13 +118,30 @@ export function mayBeReplaced(version: string, id: string): boolean {
 
 /** The resources that hold data or that others refer to, with the properties that replace them. */
 export function essentials(resources: Resources): Stacks[string] {
+  const kept = Object.entries(resources).filter(
+    ([, { Type }]) => specOf(Type)?.isStateful || REFERRED_TO.test(Type),
+  );
+  return identities(Object.fromEntries(kept));
+}
+
+/** Every resource but Lambda's versions, with the properties that replace it. */
+export function identities(resources: Resources): Stacks[string] {
   const kept = Object.entries(resources).flatMap(([id, { Type, Properties = {} }]) => {
-    const [known] = spec.lookup('resource', 'cloudFormationType', 'equals', Type);
-    if (!known?.isStateful && !REFERRED_TO.test(Type)) return [];
-    const replaces = (name: string) => (known?.properties[name]?.causesReplacement ?? 'no') !== 'no';
+    if (Type === 'AWS::Lambda::Version') return [];
+    const replaces = (name: string) => (specOf(Type)?.properties[name]?.causesReplacement ?? 'no') !== 'no';
     return [
       [id, { Type, ...Object.fromEntries(Object.entries(Properties).filter(([name]) => replaces(name))) }],
     ];
   });
   return Object.fromEntries(kept);
+}
+
+/** The same for the resources that `essentials` leaves out, such as roles, rules and alarms. */
+export function others(resources: Resources): Stacks[string] {
+  const essential = essentials(resources);
+  return Object.fromEntries(Object.entries(identities(resources)).filter(([id]) => !(id in essential)));
+}
+
+function specOf(type: string) {
+  return spec.lookup('resource', 'cloudFormationType', 'equals', type)[0];
 }
