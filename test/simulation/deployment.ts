@@ -2,7 +2,7 @@ import { silent, type Telemetry } from '../../shared/core/telemetry.ts';
 import type { Host } from '../../shared/host/host.ts';
 import { startHandlersIn } from '../../shared/host/start.ts';
 import type { DelayedRecord } from '../../shared/inbox/sqs/consume.ts';
-import { Quiet } from '../../shared/inbox/worker/quiet.ts';
+import { IsolationGroup } from '../../shared/inbox/worker/suspects/group.ts';
 import type { InboxHandlerFunction } from '../../shared/lambda/functions/inbox-handler.ts';
 import { ingestFor } from '../../shared/lambda/functions/ingest.ts';
 import { relayFor } from '../../shared/lambda/functions/relay.ts';
@@ -132,7 +132,7 @@ export class Deployment {
       : this.#world.settings.hostTimeoutSeconds;
     const options = { pollSeconds: POLL_SECONDS, timeoutSeconds, stopOnSignals: false };
     // A host invokes the relay just as it does a handler.
-    const host = runIn(process, () => startHandlersIn(new Quiet(), { handlers, ...options }));
+    const host = runIn(process, () => startHandlersIn(new IsolationGroup(), { handlers, ...options }));
     this.#hosts.set(process, { roles, host });
   }
 

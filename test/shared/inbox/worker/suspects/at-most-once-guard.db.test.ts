@@ -1,14 +1,14 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { startHandlersIn } from '../../../../shared/host/start.ts';
-import { Quiet } from '../../../../shared/inbox/worker/quiet.ts';
-import { Shelter } from '../../../../shared/inbox/worker/shelter.ts';
-import { inboxHandlerFor } from '../../../../shared/lambda/functions/inbox-handler.ts';
-import { hang, stopClock } from '../../../support/clock.ts';
-import { lambdaEngine } from '../../../support/engine/lambda.ts';
-import { receivingFunctions } from '../../../support/engine/receiving.ts';
-import { daysAgo } from '../../../support/engine/values.ts';
-import { inboxRow } from '../../../support/inbox-rows.ts';
-import { until } from '../../../support/until.ts';
+import { startHandlersIn } from '../../../../../shared/host/start.ts';
+import { AtMostOnceGuard } from '../../../../../shared/inbox/worker/suspects/at-most-once-guard.ts';
+import { IsolationGroup } from '../../../../../shared/inbox/worker/suspects/group.ts';
+import { inboxHandlerFor } from '../../../../../shared/lambda/functions/inbox-handler.ts';
+import { hang, stopClock } from '../../../../support/clock.ts';
+import { lambdaEngine } from '../../../../support/engine/lambda.ts';
+import { receivingFunctions } from '../../../../support/engine/receiving.ts';
+import { daysAgo } from '../../../../support/engine/values.ts';
+import { inboxRow } from '../../../../support/inbox-rows.ts';
+import { until } from '../../../../support/until.ts';
 
 const { db, settings } = await receivingFunctions();
 const inboxHandler = inboxHandlerFor(lambdaEngine);
@@ -18,7 +18,7 @@ test("a host's handler with onLeaseLost: 'fail' holds no message while one that 
   const lease = { state: 1, lock_token: crypto.randomUUID(), locked_until_utc: daysAgo(-1) };
   await db.update('inbox', lease, { message_type: 'poison' });
   await db.inbox.ingest(Array.from({ length: 6 }, () => inboxRow({ messageType: 'pay' })));
-  const quiet = new Quiet();
+  const group = new IsolationGroup();
   let payments = 0;
   let atRisk: number | undefined;
   const pay = inboxHandler(
@@ -26,13 +26,13 @@ test("a host's handler with onLeaseLost: 'fail' holds no message while one that 
     async () => {
       if (++payments > 1) return;
       await db.update('inbox', { locked_until_utc: daysAgo(1) }, { message_type: 'poison' });
-      await until(() => quiet.shelter.holdsBack || atRisk !== undefined, Boolean);
+      await until(() => group.atMostOnceGuard.holdsBack || atRisk !== undefined, Boolean);
     },
   );
   const poison = inboxHandler({ messageType: 'poison', settings }, async () => {
     atRisk = await db.count('inbox', { message_type: 'pay', state: 1 });
   });
-  const host = await startHandlersIn(quiet, {
+  const host = await startHandlersIn(group, {
     handlers: { pay, poison },
     pollSeconds: 0.05,
     timeoutSeconds: 100,
@@ -46,28 +46,28 @@ test("a host's handler with onLeaseLost: 'fail' holds no message while one that 
 });
 
 test('neither side waits for a long job of the other', async () => {
-  const [skip, shelter] = [stopClock(), new Shelter()];
+  const [skip, guard] = [stopClock(), new AtMostOnceGuard()];
   const started = Promise.withResolvers<void>();
-  void shelter.protect(hang);
-  void shelter.runSuspect(3_000, () => {
+  void guard.protect(hang);
+  void guard.runSuspect(3_000, () => {
     started.resolve();
     return hang();
   });
   skip(3_000);
   await started.promise;
-  expect(shelter.holdsBack).toBe(true);
+  expect(guard.holdsBack).toBe(true);
   skip(7_000);
-  expect(shelter.holdsBack).toBe(false);
+  expect(guard.holdsBack).toBe(false);
 });
 
 test('lost messages wait for a long job once, and not each in turn', async () => {
-  const [skip, shelter] = [stopClock(), new Shelter()];
-  void shelter.protect(hang);
-  const first = shelter.runSuspect(3_000, async () => undefined);
+  const [skip, guard] = [stopClock(), new AtMostOnceGuard()];
+  void guard.protect(hang);
+  const first = guard.runSuspect(3_000, async () => undefined);
   skip(3_000);
   await first;
   let started = false;
-  void shelter.runSuspect(3_000, async () => {
+  void guard.runSuspect(3_000, async () => {
     started = true;
   });
   expect(started).toBe(true);

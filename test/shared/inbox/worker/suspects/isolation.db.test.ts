@@ -1,12 +1,12 @@
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { startHandlers } from '../../../../shared/host/start.ts';
-import { inboxHandlerFor } from '../../../../shared/lambda/functions/inbox-handler.ts';
-import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
-import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
-import { engine } from '../../../support/engine/engine.ts';
-import { lambdaEngine } from '../../../support/engine/lambda.ts';
-import { claimRequest, inboxRow } from '../../../support/inbox-rows.ts';
-import { until } from '../../../support/until.ts';
+import { startHandlers } from '../../../../../shared/host/start.ts';
+import { inboxHandlerFor } from '../../../../../shared/lambda/functions/inbox-handler.ts';
+import { closeConnections } from '../../../../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../../../../shared/lambda/settings/environment.ts';
+import { engine } from '../../../../support/engine/engine.ts';
+import { lambdaEngine } from '../../../../support/engine/lambda.ts';
+import { claimRequest, inboxRow } from '../../../../support/inbox-rows.ts';
+import { until } from '../../../../support/until.ts';
 
 const inboxHandler = inboxHandlerFor(lambdaEngine);
 const db = await engine.createDatabase();

@@ -1,26 +1,29 @@
 import { EventEmitter, once } from 'node:events';
-import { Deadline } from '../../core/deadline.ts';
+import { Deadline } from '../../../core/deadline.ts';
 
-/** A message that kills its process mostly does so early. A long job must not stop the sheltered handlers until it ends. */
+/**
+ * The longest time for which one suspect holds back the guarded handlers. A message that crashes its process
+ * usually does so early, and a long job must not stop those handlers until it ends.
+ */
 const HOLD_MS = 10_000;
 
 /**
- * Keeps a process's handlers with `onLeaseLost: 'fail'` away from the start of a message that has lost a lease. If that
- * message kills the process again, each message that they hold becomes Failed. Other handlers only lose an attempt, so
- * they go on.
+ * Holds back a process's handlers with `onLeaseLost: 'fail'` while a suspect starts. If the suspect crashes the
+ * process again, every message that those handlers have claimed becomes Failed. Other handlers would only lose an
+ * attempt, so they keep running.
  */
-export class Shelter {
+export class AtMostOnceGuard {
   readonly #holds = new Set<Deadline>();
   readonly #changes = new EventEmitter().setMaxListeners(0);
-  /** The sheltered claims that are worth waiting for. */
+  /** The guarded handlers' open claims, except those that a suspect has already given up waiting for. */
   readonly #claims = new Set<symbol>();
 
-  /** True while the sheltered handlers must start nothing. */
+  /** True while the guarded handlers must start no message. */
   get holdsBack(): boolean {
     return [...this.#holds].some((hold) => hold.remainingMs() > 0);
   }
 
-  /** Runs the claim of a sheltered handler. */
+  /** Runs the claim of a guarded handler, and registers it so that a suspect waits for it. */
   async protect(work: () => Promise<void>): Promise<void> {
     const claim = Symbol();
     this.#claims.add(claim);
@@ -32,7 +35,7 @@ export class Shelter {
     }
   }
 
-  /** Runs a message that has lost a lease. It first waits up to `waitMs` for the sheltered handlers' claims to end. */
+  /** Runs a suspect. It first waits up to `waitMs` for the guarded handlers' claims to end. */
   async runSuspect(waitMs: number, work: () => Promise<void>): Promise<void> {
     const hold = Deadline.in(HOLD_MS);
     this.#holds.add(hold);
@@ -49,7 +52,8 @@ export class Shelter {
     const timer = setTimeout(() => late.abort(), Math.max(0, ms));
     await once(this.#changes, 'empty', { signal: late.signal }).catch(() => undefined);
     clearTimeout(timer);
-    // What is left is a long job. A kill leaves many lost messages, and they must not each wait for it in turn.
+    // Any claim that is still open is a long job. Forget it, or each of a crash's many suspects would wait for it
+    // again.
     this.#claims.clear();
   }
 }
