@@ -4,7 +4,10 @@ import type { LaneState, Leased } from './lane-state.ts';
 import type { HandleSettings } from './options.ts';
 import type { Run } from './run.ts';
 
-/** How long the report of an outage waits for the claim's other messages, which may show that others pass. */
+/**
+ * After a message throws `Unavailable`, the claim's other messages get this long to finish before the outage is
+ * stored. If one of them succeeds, the service may be up, and the first probe is due at once.
+ */
 const REPORT_WITHIN_MS = 1_000;
 
 /**
@@ -38,7 +41,8 @@ export class ClaimRunner<Payload, Tx> implements JobSource {
 
   noteOutage(reason: string): void {
     const { watch } = this.#lane;
-    // A probe must always report, because one that reports nothing counts as passed.
+    // Skip an outage that another message has reported since this claim. A probe must always report, because one
+    // that reports nothing counts as passed.
     if (this.claim.probe === undefined && watch.outages !== this.claim.outages) return;
     watch.begin();
     this.#outage = { reason, timer: setTimeout(this.#reportNow.resolve, REPORT_WITHIN_MS) };

@@ -22,7 +22,7 @@ export interface LaneState {
 export interface Leased extends ClaimResult {
   /** How much longer they may be worked on. */
   leftMs(): number;
-  /** `OutageWatch.outages` when they were claimed. */
+  /** The value of `OutageWatch.outages` at the claim. If that has changed, an outage has begun since. */
   readonly outages: number;
   /** Set if their leases are renewed. */
   readonly leaseLost: LeaseSignal | undefined;

@@ -2,8 +2,9 @@ import { errorText } from '../../core/error-text.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
 
 /**
- * Wakes other functions' types that became due in a key. Each type is woken on its first mention since the last
- * flush, and again at the next flush if it was mentioned again. The sweep covers a wake that fails.
+ * Wakes other functions. When a message finishes, the next message of its key becomes due, and its type may belong
+ * to another function. To send few wakes, only the first `add` of a type after a `flush` wakes it at once. Any
+ * further ones share one wake at the next `flush`. If a wake fails, the next sweep finds the message.
  */
 export class NextTypes {
   readonly #wake: ((messageTypes: readonly string[]) => Promise<void>) | undefined;

@@ -52,9 +52,9 @@ export function renewedLeases(
     const done = new AbortController();
     let renewed = asked;
     let timer: NodeJS.Timeout | undefined;
-    /** The messages whose leases are not held. */
+    /** The messages whose leases are still renewed regularly. `hold` removes messages from this list. */
     let renewable = messages;
-    /** Extensions take turns, or a renewal under way could shorten a lease that has just been held. */
+    /** Extensions run one at a time. Otherwise a slow renewal could shorten a lease that `hold` has just extended. */
     let extending: Promise<unknown> = Promise.resolve();
     let lastAnswer: Instant | undefined;
 
@@ -62,7 +62,8 @@ export function renewedLeases(
       const ageMs = since(renewed);
       clearTimeout(timer);
       if (ageMs >= stopAtMs) expiring.abort(new NotRenewed());
-      // A run that was already draining for a stop may have more time left than its leases.
+      // Cancel the handlers here, because the drain time of a shutdown may be longer than what is left of the
+      // leases.
       if (ageMs >= cancelAtMs) for (const lease of leases.values()) lease.abort();
       else timer = setTimeout(checkAge, (ageMs < stopAtMs ? stopAtMs : cancelAtMs) - ageMs);
     }

@@ -11,7 +11,7 @@ export interface Instances {
 
 /** What scaling out asks of a lane. */
 export interface Backlog {
-  /** True if the type's messages would pass on another instance too, as far as this one knows. */
+  /** True if another instance could probably handle the type's messages too. */
   readonly couldShare: boolean;
   /** Asks the store whether another instance could claim a message now. Never rejects. */
   hasUnclaimed(): Promise<boolean>;
@@ -23,14 +23,18 @@ interface Running {
   readonly allowsClaims: boolean;
 }
 
-/** The time before a run's first look, and between two. A shorter run is not behind. */
+/** How often a run checks whether it is behind. A run that ends sooner than this never checks. */
 const LOOK_EVERY_MS = 1_000;
-/** An invocation takes up to ten wakes. A run sends fewer, so they cannot pile up once the function is at its cap. */
+/**
+ * The most extra wakes that one run sends. An invocation consumes up to ten, so wakes cannot pile up in the queue
+ * once the function has reached its maximum concurrency.
+ */
 const MAX_WAKES = 3;
 
 /**
- * Lambda scales on wakes, and a backlog may have only one. So a run that stays behind sends a few more, and each
- * instance that joins does the same. A run is behind if all its slots are busy while a due message is unclaimed.
+ * Starts more instances for a backlog. Lambda adds instances when wakes queue up, but a large backlog may have
+ * caused only one wake. So a run that stays behind sends a few more, and each instance that joins does the same. A
+ * run is behind if all its slots are busy while a due message is unclaimed.
  */
 export class ScaleOut {
   readonly #run: Running;
@@ -54,7 +58,8 @@ export class ScaleOut {
   async look(lane: Backlog): Promise<void> {
     const unclaimed = await lane.hasUnclaimed();
     this.#nextLook = Deadline.in(LOOK_EVERY_MS);
-    // If every job has ended meanwhile, the store may have seen only the next message of a single key.
+    // Send no wake if every job has ended during the query. The due message may then be just the next one of a
+    // single key, and another instance cannot speed that up.
     const { free, size } = this.#run.slots;
     if (unclaimed && free < size) this.#wakes.push(this.#instances.wake());
   }

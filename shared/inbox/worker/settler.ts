@@ -92,7 +92,10 @@ export class Settler {
     }
   }
 
-  /** Rides out a short outage. If a write succeeded but its answer was lost, the fence turns the repeat into a no-op. */
+  /**
+   * Writes, and retries through a short outage. A repeat is safe: if the first write succeeded and only its answer
+   * was lost, the lease token no longer matches, so nothing changes.
+   */
   async #persist(write: () => Promise<InboxSettleResult>): Promise<InboxSettleResult> {
     for (let tries = 1; ; tries++) {
       try {

@@ -12,15 +12,24 @@ import { StartLog } from './start-log.ts';
 
 type Store = Pick<FullInboxStore, 'claim' | 'readStarts' | 'swapStarts'>;
 
-/** How long a reservation may be used. If its worker dies, it counts for a window after that. */
+/** How long a reservation stays valid. If its worker dies, it counts against the rate for one more window. */
 export const RESERVE_MS = 5_000;
-/** A swap only fails if another worker has changed the log. So giving up after these tries stalls no type. */
+/**
+ * How often to try the log's compare-and-swap. A try fails only if another worker has just written the log, so the
+ * type still makes progress if this worker gives up.
+ */
 const SWAP_TRIES = 10;
 
 /**
- * One run's share of a type's `rate`. It takes an option on starts before a claim, reserves one for each message that
- * the claim brings, and then replaces the reservation with the times at which the handler was really called. What it did
- * not use is free again at once. So a worker that dies uses up only the starts of messages that it had claimed.
+ * Keeps one run within its type's `rate`. A *start* is one message that is passed to the handler. All workers count
+ * their starts in a shared `StartLog`, in three steps:
+ *
+ * 1. Before a claim, the run takes an *option*, which keeps some starts free while the claim is under way.
+ * 2. After the claim, it *reserves* one start for each message that it got.
+ * 3. Once the handler has been called, it replaces the reservation with the real times of the starts.
+ *
+ * Starts that the run does not need are freed at once. So a worker that dies uses up only the starts of the
+ * messages that it had claimed.
  */
 export class Allowance {
   readonly #store: Store;
@@ -47,7 +56,7 @@ export class Allowance {
     this.#rate = rate;
   }
 
-  /** The limit that the last claim got. */
+  /** How many messages the rate allowed the last claim to take. */
   get granted(): number {
     return this.#granted;
   }
@@ -75,7 +84,10 @@ export class Allowance {
     }
   }
 
-  /** Reserves another start for those of the messages that have had one, as in a half of a failed batch. False if there is no room. */
+  /**
+   * Reserves another start for messages that run a second time, as in the halves of a failed batch. Returns false
+   * if the rate has no room for them.
+   */
   async cover(messages: readonly ClaimedInboxMessage[]): Promise<boolean> {
     const started = messages.filter((message) => !this.#unstarted.has(message));
     if (started.length === 0) return true;
@@ -86,8 +98,8 @@ export class Allowance {
   }
 
   /**
-   * Call it right before the handler. A rerun after a deadlock does not count again. Resolves to false if the
-   * reservation ran out and could not be renewed.
+   * Counts these messages' starts. Call it right before the handler. A rerun after a deadlock does not count again.
+   * Resolves to false if the reservation has expired and could not be renewed.
    */
   async start(messages: readonly ClaimedInboxMessage[]): Promise<boolean> {
     const fresh = messages.filter((message) => this.#unstarted.has(message));
@@ -110,7 +122,7 @@ export class Allowance {
     await this.#syncs;
   }
 
-  /** If this fails, `start` tries again. */
+  /** Reserves a start for each message. It ignores a failed write, because `start` tries again. */
   async #reserve(messages: readonly ClaimedInboxMessage[]): Promise<void> {
     for (const message of messages) this.#unstarted.add(message);
     if (this.#left() < this.#unstarted.size) await this.#sync().catch(() => undefined);
@@ -120,7 +132,10 @@ export class Allowance {
     return this.#reserved && this.#reserved.until.remainingMs() > 0 ? this.#reserved.count : 0;
   }
 
-  /** Saves the starts and gives back what is not needed, in the background. If that fails, the reservation covers them. */
+  /**
+   * Saves the starts and frees unused reservations, in the background. If that fails, the stored reservation still
+   * counts in place of those starts, so the rate holds.
+   */
   #tidy(): void {
     const needed = () =>
       this.#unsaved.length > 0 || this.#left() > this.#unstarted.size || this.#option > this.#claiming;
@@ -136,7 +151,8 @@ export class Allowance {
   /** Saves the starts so far, reserves one for each claimed message, and takes an option for the claim under way. */
   async #exchange(): Promise<void> {
     for (let tries = 0; tries < SWAP_TRIES; tries++) {
-      // The database reads its clock later than this. So a start is never dated early, and our reservation ends first.
+      // Read our clock before the database reads its own. Any error then dates a start too late, never too early,
+      // and our copy of the reservation expires before the stored one.
       const [asked, until] = [performance.now(), Deadline.in(RESERVE_MS)];
       const stored = await this.#store.readStarts(this.#lane);
       const log = new StartLog(stored, this.#rate);
@@ -145,7 +161,8 @@ export class Allowance {
       const count = log.reserve(this.#owner, this.#unstarted.size, RESERVE_MS);
       const option = log.option(this.#owner, this.#claiming, RESERVE_MS);
       this.#waitMs = log.waitMs();
-      // The first write is never skipped: it shows that the type has a handler, and with which rate.
+      // Skip a write that would change nothing, except the first: it tells operators that the type has a handler,
+      // and what its rate is.
       if (count + option + saving + this.#option === 0 && this.#reserved?.count === 0) return;
       if (!(await this.#store.swapStarts(this.#lane, stored.log, log.text()))) continue;
       this.#unsaved.splice(0, saving);

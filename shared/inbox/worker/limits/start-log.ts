@@ -15,12 +15,14 @@ const stored = v.object({
 const SLICES = 50;
 
 /**
- * The starts of one type in the last window, as all its workers share them. A token bucket would be smaller, but lets
- * twice the limit through in one window.
+ * Records when one type's messages started during the last window of its `rate`. All of the type's workers share
+ * this log. A token bucket would be smaller, but can let twice the limit through in one window.
  *
- * A reservation counts from the last moment at which it may be used. So the limit holds if its owner dies, and an owner
- * that lives replaces it with the real starts. An option keeps starts free during a claim. No start is made under it, so
- * it lapses without counting for a window.
+ * Besides real starts, the log has two kinds of entry that belong to one worker:
+ *
+ * - A *reservation* covers claimed messages. It is dated at the last moment at which they may start, so the limit
+ *   holds even if the worker dies. Normally the worker replaces it with the real starts.
+ * - An *option* keeps starts free during a claim. No message starts under it, so it stops counting when it expires.
  */
 export class StartLog {
   readonly rate: Rate;
@@ -33,7 +35,7 @@ export class StartLog {
     this.#entries = (parse(log)?.entries ?? []).filter(([at]) => at + this.#windowMs > nowMs);
   }
 
-  /** The log under the rate of the worker that wrote it. Undefined if the type has no limit. */
+  /** Reads the log with the rate that is stored in it. Returns undefined if the type has no rate. */
   static asWritten(starts: StoredStarts): StartLog | undefined {
     const found = parse(starts.log);
     return found && new StartLog(starts, { max: found.max, perSeconds: found.perSeconds });
@@ -65,7 +67,8 @@ export class StartLog {
 
   /** Adds an option on up to `wanted` free starts, until `forMs` from now or the owner's next reservation. Returns its size. */
   option(owner: string, wanted: number, forMs: number): number {
-    // Dated back by a window, so that every release reads it as an entry that is about to expire.
+    // Every entry counts for one window after its time, so date this one back by a window to make it expire after
+    // `forMs`. Workers of earlier releases then need no knowledge of options.
     return this.#take(owner, wanted, forMs - this.#windowMs);
   }
 
@@ -95,7 +98,7 @@ export class StartLog {
   }
 }
 
-/** A log that cannot be read starts again, or it would stop its type for good. */
+/** An unreadable log counts as empty. An error here would stop its type for ever. */
 function parse(log: string | null) {
   const { success, output } = v.safeParse(stored, parseObject(log ?? ''));
   return success ? output : undefined;
