@@ -87,14 +87,18 @@ export function ofRelays({ cycles, staleSeconds }: Relays): readonly Found[] {
     );
 }
 
-/** The doctor's findings about maintain. No record is no fault: maintain is optional, and earlier releases keep none. */
+/**
+ * The doctor's findings about maintain. It is no fault if no cycle is recorded: maintain is optional, and earlier
+ * releases record none.
+ */
 export async function ofMaintain(store: Operations, { unrecorded }: Deployment): Promise<readonly Found[]> {
   const [row] = await store.schedules();
   if (!row?.textOrNull('maintain')) {
     return [{ severity: 'ok', what: 'Maintain has recorded no cycle, so it was not checked.', todo: '' }];
   }
   const [age, interval] = [row.number('age'), maintainInterval(row)];
-  // A maintain that shares its variables with the relay states the relay's interval, and may run far less often.
+  // Also allow for the measured time between the last two cycles. A maintain that shares the relay's environment
+  // variables records the relay's interval, although it may run far less often.
   const pace = row.numberOrNull('pace_seconds');
   const limit = Math.max(LATE_SECONDS, 2 * (interval ?? 0), 2 * (pace ?? 0));
   if (age <= limit) return [];

@@ -11,7 +11,7 @@ import { isFiltered } from './selection/filters.ts';
 import { isScoped } from './selection/scope.ts';
 import { OUT_OF_TIME, WaitLimit } from './wait-limit.ts';
 
-/** A change to messages in either box. */
+/** An operator's change to messages, with its statement for the outbox and for the inbox. */
 export interface Decision {
   readonly command: 'requeue' | 'discard';
   /** Why the located row can't be changed, if it can't. */
@@ -20,9 +20,9 @@ export interface Decision {
   inbox(ids: readonly string[]): Rows;
 }
 
-/** Long enough for one transaction, and short in case the command is killed. */
+/** How long a command leases a bucket: enough for one transaction, but short in case the command is killed. */
 const LEASE_MS = 15_000;
-/** A busy relay frees its buckets for only a few milliseconds at a time. */
+/** How often to try for a bucket's lease. A busy relay frees its buckets for only a few milliseconds at a time. */
 const POLL_MS = 25;
 const INBOX_BATCH = 200;
 
@@ -87,7 +87,8 @@ async function select(
   demand(isScoped(command, request), 'Specify one lane, a group, or the unhandled types.');
   const now = 'now' in request && request.now;
   const state = now ? 'retrying' : ('state' in request && request.state) || 'failed';
-  // Neither order changes when a message fails again, so no message is taken twice.
+  // Page by id or by creation time. Neither changes if a requeued message fails again, so no later page selects it
+  // twice.
   const { messages, next } = await list(store, {
     ...request,
     state,

@@ -24,9 +24,9 @@ import { closingTime } from './wait-limit.ts';
 
 const worstFirst = ['problem', 'warning', 'unknown', 'ok'];
 const nothing: Found = { severity: 'ok', what: 'Nothing found.', todo: '' };
-/** What each check gets while a table cannot be read. Otherwise, their waits would add up to minutes. */
+/** Each check's time limit while a lock blocks reads of a table. Without it, their waits would add up to minutes. */
 const WHILE_LOCKED_MS = 1_000;
-/** With less time left, a silent database cannot be told from a slow one. */
+/** The time that a ping needs to tell an unreachable database from a slow one. */
 const PING_MS = 5_000;
 
 /**
@@ -73,7 +73,10 @@ export async function doctor(store: Operations, deployment: Deployment = {}): Pr
   return { worst: findings[0]?.severity ?? 'ok', findings };
 }
 
-/** A refused login or a full server has the driver's own error, which would not give the exit code of an outage. */
+/**
+ * Pings the database. It turns the driver's own errors, such as a refused login or too many connections, into
+ * `DatabaseUnavailable`, so that the command exits with the code for an outage.
+ */
 async function reach(store: Operations): Promise<void> {
   await store.ping().catch((cause: unknown) => {
     if (cause instanceof RelayboxError) throw cause;
@@ -81,7 +84,7 @@ async function reach(store: Operations): Promise<void> {
   });
 }
 
-/** A function that has used up its time still answers with what it found. */
+/** True if too little time is left for another ping. The doctor then skips it, and answers with what it has found. */
 function isOutOfTime(): boolean {
   return closingTime().remainingMs() < PING_MS;
 }
@@ -141,7 +144,7 @@ export async function health(
   return { ready, status: ready ? 'ready' : broken ? 'not ready' : 'unknown', checks };
 }
 
-/** A paused lane is not a fault. An unavailable one is, as soon as it is late. */
+/** Checks that no lane is more than `limit` seconds behind. Paused lanes are exempt, but unavailable ones are not. */
 function flow({ lanes, more }: StatusResponse, limit: number): Result {
   const late = lanes.filter((lane) => lane.state !== 'paused' && lagSeconds(lane) > limit);
   if (late.length === 0 && more)

@@ -23,7 +23,7 @@ export const unencrypted: Found = warning(
   'Connect with TLS, and set rds.force_ssl = 1 on the server.',
 );
 
-/** Reads `connections` and `max_connections`. */
+/** Warns if the row's `connections` exceed 85 % of its `max_connections`. */
 export function crowded(row: Row): readonly Found[] {
   const [used, most] = [row.number('connections'), row.number('max_connections')];
   const what = `${amount(used)} of ${amount(most)} connections are in use.`;
@@ -32,14 +32,14 @@ export function crowded(row: Row): readonly Found[] {
   return used > most * 0.85 ? [warning(what, todo)] : [];
 }
 
-/** Reads `orphaned`. */
+/** Warns of the outbox keys that are flagged `orphaned`: their messages are parked, with no earlier one to wait for. */
 export function orphans(rows: readonly Row[]): readonly Found[] {
   const count = rows.filter((row) => row.flag('orphaned')).length;
   const what = `${plural(count, 'outbox key has', 'outbox keys have')} parked messages with no earlier message to wait for. This can be a false alarm while a key's messages are being published.`;
   return count > 0 ? [warning(what, REPAIRED)] : [];
 }
 
-/** Reads `count`. */
+/** Reports the row's `count` of inbox messages whose key is missing from the keys table. */
 export function stranded(row: Row | undefined): readonly Found[] {
   return counted(row, (count) =>
     problem(
@@ -49,7 +49,10 @@ export function stranded(row: Row | undefined): readonly Found[] {
   );
 }
 
-/** Reads `claimed` and `published`: outbox rows with a value in `column`, which Relaybox never sets. */
+/**
+ * Reports another program's outbox worker. The row's `claimed` and `published` count the outbox rows with a value
+ * in `column`, which Relaybox never sets.
+ */
 export function foreignWorkers(row: Row | undefined, column: string): readonly Found[] {
   const [claimed, published] = [row?.number('claimed') ?? 0, row?.number('published') ?? 0];
   const what = `Another program's outbox worker is using this table. The ${column} column shows that this worker currently holds ${plural(claimed, 'row')} and has published ${amount(published)} in the last hour.`;

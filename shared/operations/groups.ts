@@ -10,7 +10,7 @@ import type { Row } from './rows.ts';
 /** Grouping reads every reason, so it stops after this many rows or this long. */
 const MAX_ROWS = 500_000;
 const MAX_MS = 15_000;
-/** A sender can influence reasons, and with them the number of groups. */
+/** Limits the groups in memory. Error texts can quote a message, so a sender could create any number of groups. */
 const MAX_GROUPS = 10_000;
 const LANES_PER_GROUP = 5;
 

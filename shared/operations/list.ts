@@ -9,7 +9,7 @@ import type { Box, LaneName, ListedMessage, ListResponse, Place } from './respon
 import type { Row } from './rows.ts';
 import type { Filter } from './selection/filters.ts';
 
-/** Rows per statement when reasons have to be read one by one. */
+/** The most rows per statement in a scan. Groups are matched in JavaScript, so their search reads many rows. */
 const SCAN_ROWS = 5000;
 /** After this long, the search for a rare group returns what it has, with a cursor. */
 const SEARCH_MS = 5000;
@@ -52,7 +52,10 @@ function withAdvice(error: unknown, { state }: ListQuery): unknown {
   return error;
 }
 
-/** `order: 'id'` follows the index of Failed messages, so every page costs the same. */
+/**
+ * Turns a request into an engine's query. With `order: 'id'`, it sorts by lane and id, as the index of Failed
+ * messages does, so every page costs the same.
+ */
 export function queryOf(
   request: Filter & Pick<ListQuery, 'state'> & Pick<RequestOf<'list'>, 'order'>,
 ): ListQuery {

@@ -31,8 +31,8 @@ export async function pause(
 }
 
 /**
- * Ends a pause. If there is none, it ends the hold of a throttled type: a script that pauses and resumes must not do that
- * by accident. An unavailable lane stays unavailable until a probe passes.
+ * Ends a pause. Only if the lane is not paused does it end the hold of a throttled type, so a script that pauses
+ * and resumes leaves a hold in place. An unavailable lane stays unavailable until a probe passes.
  */
 export async function resume(
   store: Operations,
@@ -46,7 +46,10 @@ export async function resume(
   return { lane, changed: row?.flag('ran') ?? false, pause: null, ...(similar && { similar }) };
 }
 
-/** A lane may be paused before its first use, so only a near miss of a lane in use counts as a typo. */
+/**
+ * Returns the lane that the operator probably meant, if the given name looks like a typo. A lane may be paused
+ * before its first use, so an unused name counts as a typo only if it is close to that of a lane in use.
+ */
 async function meant(
   store: Operations,
   lane: LaneName,
@@ -65,7 +68,10 @@ async function meant(
   return near && (await inUse(near)) ? near : undefined;
 }
 
-/** An `sqsConsumer` reads its queue directly. It has no lane, but registers its name when it starts. */
+/**
+ * True if the lane is unused, and its consumer is an `sqsConsumer`. Such a function reads its queue directly, so a
+ * pause cannot stop it. It has no lane, but registers its name when it starts.
+ */
 async function hasSqsConsumer(store: Operations, lane: LaneName): Promise<boolean> {
   if (lane.box === 'outbox') return false;
   const figures = (await store.figures('inbox', [lane])).map((row) => laneStatus('inbox', row));

@@ -11,7 +11,10 @@ const numbers = /\d+(?:[.,]\d+)*/g;
 
 /** The classes of SQLSTATE that applications meet. Most numbers of five digits are in none of them. */
 const sqlState = '(?:0[8A]|2[0-8BDF]|3[489BDF]|4[024]|5[3-578]|[FP]0|XX)';
-/** A database's error code names the cause. One of digits alone counts only behind a label, or where `errorText` puts it. */
+/**
+ * Matches a database's error codes, which stay in a pattern because they name the cause. A code such as 23505 could
+ * be any number. So it matches only after "SQLSTATE" or "code", or in the parentheses that `errorText` adds.
+ */
 const databaseCodes = new RegExp(
   `(${[
     String.raw`(?<![\w/.:-])${sqlState}P\d\d(?![\w@-])`,

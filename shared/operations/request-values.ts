@@ -40,7 +40,10 @@ const timestamp = v.pipe(
   v.check((text) => !/[+-](?:1[6-9]|2\d)(?::?\d\d)?$/.test(text), 'a time with an offset below 16 hours'),
 );
 
-/** For a text that begins with a date. JavaScript would read 31 February as 3 March, and databases have no year 0. */
+/**
+ * True if the date at the start of the text exists. JavaScript would read 31 February as 3 March, and databases
+ * have no year 0.
+ */
 export function isOnCalendar(text: string): boolean {
   const date = new Date(text.slice(0, 10));
   return date.getUTCDate() === Number(text.slice(8, 10)) && date.getUTCFullYear() > 0;

@@ -16,10 +16,10 @@ interface Asked extends Pick<Filter, 'since' | 'until'> {
 const EMPTY_RANGE =
   'The time range is empty: "since" is later than "until". Check the order of the times, and their time zone.';
 
-/** Where a valid request may not say what was meant. It runs as it is, and its answer carries these. */
+/** Returns warnings for a valid request that may not say what the operator meant. The request still runs unchanged. */
 export function warningsOf({ command, since, until, containing }: Asked): string[] {
   const warnings = containing === undefined ? [] : searchWarnings(containing);
-  // A replay's notice says this, with the database's times.
+  // A replay reports an empty range in its own notice, with the database's times.
   if (command !== 'replay' && isLater(since, until)) warnings.push(EMPTY_RANGE);
   return warnings;
 }

@@ -14,7 +14,7 @@ import type { Row } from './rows.ts';
 const stateNames = ['Pending', 'Processing', 'Processed', 'Failed', 'Discarded'] as const;
 /** Another program's headers may be nested deeply enough to overflow `JSON.stringify`. */
 const MAX_NESTING = 100;
-/** The bounds of a search by short id. Only ids that a program numbered itself share their endings. */
+/** The limits of a search by short id. Several matches are likely only if a program has numbered its ids itself. */
 const SEARCH = { rows: 200_000, most: 10 };
 
 const attempt = v.object({
@@ -39,7 +39,8 @@ export async function show(store: Operations, request: RequestOf<'show'>): Promi
     for (const row of await store.show(box, request)) messages.push(await shown(store, box, row));
   }
   if (messages.length > 0 || !source || !externalMessageId) return { messages };
-  // A sender's id can have any form, so its padding goes only if nothing matches with it.
+  // Nothing matched, so try again without pasted padding. The exact text came first, because a sender's id may
+  // really contain such characters.
   const bare = { source: unpadded(source), externalMessageId: unpadded(externalMessageId) };
   const differs = bare.source !== source || bare.externalMessageId !== externalMessageId;
   return differs && bare.source && bare.externalMessageId
@@ -76,7 +77,7 @@ async function shown(store: Operations, box: Box, row: Row): Promise<ShownMessag
     sequence: row.textOrNull('sequence'),
     bucket: row.numberOrNull('bucket'),
     headers,
-    // A Pending row has no lease. A replay leaves its time there.
+    // A Pending row has no lease. If this column has a value, it is the time at which the row was replayed.
     lockedUntil: row.number('state') === State.Pending ? null : row.textOrNull('locked_until'),
     payloadBytes: row.number('payload_bytes'),
     ...(payload !== null && { payload }),
@@ -107,7 +108,8 @@ async function keyQueue(store: Operations, box: Box, row: Row): Promise<ShownMes
   const before = (await side(true)).reverse();
   const behind = await side(false);
   const showsBlocker = [place, ...before.map((other) => other.place)].includes('failed');
-  // Only the inbox records on the key that it is blocked.
+  // The Failed message that blocks the key may be further ahead than these neighbours. An inbox key's row says
+  // whether there is one. In the outbox, we have to look.
   const mayBeBlocked = box === 'outbox' || row.flag('blocked');
   if (before.length === keyNeighbours && !showsBlocker && mayBeBlocked) {
     const [blocker] = await store.list({ ...key, state: 'failed', blocking: true, sort: [], limit: 1 });
@@ -119,7 +121,8 @@ async function keyQueue(store: Operations, box: Box, row: Row): Promise<ShownMes
 
 async function original(store: Operations, box: Box, row: Row, id: string) {
   const [kept] = await store.show(box, { id, payload: row.textOrNull('payload') !== null });
-  // Another program could have written the header, so the original has to point back.
+  // Another program could have written the header that names the original. So trust it only if the original's note
+  // names this message too.
   const [note = '', rest] = kept?.textOrNull('last_error')?.split(`\nRequeued as ${row.text('id')}`) ?? [];
   const payload = kept?.textOrNull('payload');
   return rest === undefined ? null : { id, note, ...(payload && { payload }) };
@@ -151,7 +154,7 @@ export function situation(box: Box, row: Row): string {
   return row.flag('unclaimed') ? 'due, but no handler has ever polled for this type' : 'due';
 }
 
-/** The parsed text, or the text itself if that is not safe. */
+/** Parses JSON. Returns the text unchanged if it is not JSON, or is nested too deeply to print. */
 export function jsonOf(text: string | null): unknown {
   return text !== null && nesting(text) <= MAX_NESTING && isJson(text) ? parseJson(text) : text;
 }

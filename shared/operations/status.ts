@@ -16,20 +16,24 @@ import {
 import type { Row } from './rows.ts';
 import { lastOwnerOf, sharingOf } from './sharing/sharing.ts';
 
-/** Lanes of one box that get figures. */
+/** The most lanes of one box that `status` reports. */
 const MAX_LANES = 500;
 /** Lanes that one index scan finds, at most. Lanes with a row in a lanes table are always found. */
 export const scannedLanes = 5000;
 /** If a lane has too many Failed messages to count, its blocked keys are searched for separately, in this many rows. */
 export const blockedSearch = 200_000;
-/** No index holds the age that a refunded attempt keeps. It is read from this many retries of a type, and as many keys. */
+/**
+ * A message keeps its age through a refunded attempt, but no index holds that age. So `status` looks for the oldest
+ * among this many waiting messages of a type, and among as many waiting keys.
+ */
 export const refundedSearch = 1000;
 /**
- * No row records its first attempt, so a failing outbox message counts its age from its creation. It does so only after
- * this many retries, or one refusal of a delayed or replayed message would make its lane late.
+ * An outbox message counts as "keeps failing" after this many retries. Its age then counts from its creation,
+ * because no row records the first attempt. Without this threshold, a single failure of a delayed or replayed
+ * message would make its lane look late.
  */
 export const persistentRetries = 3;
-/** No index holds the retry count. Failing messages are searched for among the next waiting rows of each bucket. */
+/** No index holds the retry count, so `status` looks for failing messages in this many waiting rows of each bucket. */
 export const retriedSearch = 16;
 /** An empty type is no longer listed once no handler has asked for it for this long. */
 export const retiredDays = 7;
@@ -72,7 +76,10 @@ function distinct(lanes: readonly LaneName[]): LaneName[] {
   return [...new Map(lanes.map((lane) => [JSON.stringify(lane), lane])).values()];
 }
 
-/** A sender chooses the names of types, so names must not decide which lanes are cut off. */
+/**
+ * Sorts lanes for the cut at `MAX_LANES`: known lanes first, then those with the oldest messages. In an order by
+ * name, a sender could push real lanes off the list by inventing types.
+ */
 function byImportance(box: Box, rows: readonly Row[], isConfigured: Deployment['isConfigured']): LaneName[] {
   const ranked = rows.map((row) => {
     const lane = laneOf(box, row);
@@ -95,7 +102,10 @@ function forDisplay(a: LaneStatus, b: LaneStatus): number {
   );
 }
 
-/** An engine counts each index separately. The outbox has no `keys_` columns. */
+/**
+ * The columns that add up to a lane's due and leased messages. An engine returns one count for each index that it
+ * reads. The outbox has no `keys_` columns.
+ */
 const due = ['ready_due', 'come_due', 'keys_due', 'keys_come'];
 const busy = ['ready_busy', 'come_busy', 'keys_busy', 'keys_come_busy', 'keys_waiting_busy'];
 

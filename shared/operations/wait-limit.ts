@@ -1,7 +1,10 @@
 import { Deadline } from '../core/deadline.ts';
 import { timeLimit } from '../core/time-limit.ts';
 
-/** Enough for one more wait for a lock, and then for the answer, the audit line and the wakes. */
+/**
+ * The time kept free before the function's timeout: for one more lock wait, the answer, the audit line and the
+ * wakes.
+ */
 const CLOSING_MS = 5000;
 
 export const OUT_OF_TIME =
@@ -34,7 +37,7 @@ export class WaitLimit {
     return Deadline.in(Math.min(this.#waitSeconds * 1000, this.#closing.remainingMs()));
   }
 
-  /** Why a message was left after that wait. */
+  /** The reason to report for a message whose bucket stayed leased during the whole wait. */
   busyBucket(): string {
     const release = "waiting for a relay to release this message's bucket";
     const advice = 'Try again, or pause the destination first.';

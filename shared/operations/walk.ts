@@ -38,7 +38,10 @@ export class Walk {
     this.#cursor = columns.map(() => '');
   }
 
-  /** The pace follows the clock, so that rare cycles get through the keys as soon as frequent ones. */
+  /**
+   * Sets how many pages this cycle may read. That depends on the time since the last cycle, so a pass takes equally
+   * long whether maintenance runs often or rarely.
+   */
   beginCycle(): void {
     const minutes = Math.round((Date.now() - this.#lastCycleAt) / 60_000);
     this.#lastCycleAt = Date.now();

@@ -1,27 +1,33 @@
-/** Makes the ways of writing one text equal. */
+/** Normalises text, so that a search matches it whatever its case, punctuation style or spacing. */
 
 const NOT_ASCII = /[^\0-\x7f]/;
 /** Such as direction marks and soft hyphens. */
 const INVISIBLE = /\p{Default_Ignorable_Code_Point}/gu;
-/** The Turkish İ leaves its dot behind in lower case, and Greek drops its accents in upper case. */
+/**
+ * Marks that a change of case adds or removes. The Turkish İ becomes an i with an extra dot in lower case, and
+ * Greek drops its accents in upper case.
+ */
 const MARKS_OF_CASE = /(?<=i)\u0307|(?<=\p{Script=Greek})\p{M}+/gu;
 const APOSTROPHES = /[`´‘’‛′ʹʻʼ＇]/g;
 const HYPHENS = /[\u2010\u2011]/g;
 /** Any white space but a single plain space, which needs no replacing. */
 const SPACES = /\s{2,}|[^\S ]/g;
 
-/** Only lower case. A sigma's lower case depends on what follows it. */
+/** Converts to lower case. Greek has two lower-case sigmas, chosen by the position in the word, so both become σ. */
 export function lowered(text: string): string {
   return text.toLowerCase().replaceAll('ς', 'σ').normalize();
 }
 
-/** One case, one kind of apostrophe, hyphen and space, and no invisible characters. */
+/** Converts to lower case and to one kind of apostrophe, hyphen and space, and removes invisible characters. */
 export function folded(text: string): string {
   const letters = NOT_ASCII.test(text) ? caseless(text.replace(INVISIBLE, '')) : text.toLowerCase();
   return letters.replace(APOSTROPHES, "'").replace(HYPHENS, '-').replace(SPACES, ' ');
 }
 
-/** Some letters meet only in upper case, as ß and ss do. The capital ẞ has to become ß first. */
+/**
+ * Removes differences of case. It passes through upper case, because ß and ss are equal only there. Before that, it
+ * converts to lower case, so that the capital ẞ becomes ß.
+ */
 function caseless(text: string): string {
   const lower = lowered(text.toLowerCase().toUpperCase());
   return lower.normalize('NFD').replace(MARKS_OF_CASE, '').normalize();

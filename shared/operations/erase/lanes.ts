@@ -1,4 +1,4 @@
-/** What the small tables keep of a message. */
+/** Erases or reports personal data outside the messages' rows: in the tables of lanes and of keys. */
 import { Deadline } from '../../core/deadline.ts';
 import { laneFlags, laneLabel, plural } from '../format.ts';
 import { laneOf } from '../list.ts';
@@ -9,12 +9,15 @@ import type { Run } from './run.ts';
 import { contains, hiding } from './text.ts';
 
 const KEY_ROWS = 5000;
-/** A cursor would have to name a key, so one request reads them all. */
+/**
+ * The time limit for searching the keys. One request must read them all, because a cursor would contain a key,
+ * which may be personal data.
+ */
 const KEYS_MS = 10_000;
 
 /**
- * Erases the lanes' last errors and throttle reasons that contain the search text. Without one, there is no telling
- * which message they quote, so the lanes of the erased messages lose theirs.
+ * Erases the lanes' last errors and throttle reasons that contain the search text. If the request has no search
+ * text, we cannot tell which message they quote. They are then erased on every lane that has an erased message.
  */
 export async function eraseLaneTexts(run: Run, box: Box): Promise<void> {
   const { containing, dryRun } = run.request;
@@ -34,7 +37,10 @@ export async function eraseLaneTexts(run: Run, box: Box): Promise<void> {
   });
 }
 
-/** A pause's reason is another operator's note, and tells the next one why the lane stands still. */
+/**
+ * Reports a pause whose author or reason contains the search text. It is not erased, because other operators need
+ * to know why the lane is paused.
+ */
 function reportPause({ request: { containing }, remaining }: Run, lane: LaneName, row: Row): void {
   if (containing === undefined) return;
   if (!['paused_by', 'paused_reason'].some((column) => contains(row.textOrNull(column), containing))) return;
@@ -45,7 +51,7 @@ function reportPause({ request: { containing }, remaining }: Run, lane: LaneName
   });
 }
 
-/** A key's row can outlive its messages. */
+/** Reports the rows of the keys table that contain the search text. Such a row can outlive the erased messages. */
 export async function reportKeys(run: Run, containing: string): Promise<void> {
   const deadline = Deadline.in(KEYS_MS);
   const holds = (row: Row) =>

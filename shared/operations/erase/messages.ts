@@ -1,11 +1,11 @@
-/** Erases the messages that were found, with the rows that keep their other payloads. */
+/** Erases the messages that were found, and the copies that `requeue --payload` made of them. */
 import type { Box } from '../responses.ts';
 import type { MessageTable } from './port.ts';
 import type { Run } from './run.ts';
 import { boxOf, type StoredMessage, storedMessage } from './stored.ts';
 import { contains } from './text.ts';
 
-/** In the order in which a message moves, so that one that moves during a search is seen at least once. */
+/** Each box's tables, in the order in which a message moves through them. So a search cannot miss one that moves. */
 export const tablesOf = { inbox: ['inbox'], outbox: ['outbox', 'outboxArchive'] } as const;
 
 const refusals = {
@@ -27,7 +27,7 @@ export async function findMessages(
   return found;
 }
 
-/** Accounts for each message in `run`. */
+/** Erases the finished messages and refuses the others. Records each outcome in `run`. */
 export async function eraseMessages(run: Run, box: Box, found: readonly StoredMessage[]): Promise<void> {
   const messages = await withRelatives(run, box, found);
   for (const message of messages) {
@@ -66,8 +66,10 @@ function reportIdentity({ request: { containing }, remaining }: Run, message: St
 }
 
 /**
- * Adds the originals of repaired messages. For messages that are named by id, it also adds the repaired ones. A search
- * judges those by themselves: the repair may have replaced the very text.
+ * Adds related rows to the messages that were found. `requeue --payload` leaves two rows: the *original*, and the
+ * *repaired* message. A repaired message always brings its original along. An original brings its repaired message
+ * only if the request names ids. A search must match that message itself, because the repair may have removed the
+ * text.
  */
 async function withRelatives(run: Run, box: Box, found: readonly StoredMessage[]): Promise<StoredMessage[]> {
   const all = [...found];
@@ -88,7 +90,11 @@ async function withRelatives(run: Run, box: Box, found: readonly StoredMessage[]
   return all;
 }
 
-/** A sender can write the link, so the original has to point back. In the inbox, all originals point to one message. */
+/**
+ * True if the second row keeps the original payload of `message`. A sender can forge the header that says so, so
+ * the original must point back. After several repairs in the inbox, all the originals point to the same repaired
+ * message.
+ */
 function isOriginalOf(message: StoredMessage, { id, repairedId }: StoredMessage): boolean {
   if (message.originalId !== id || repairedId === undefined) return false;
   return repairedId === message.id || repairedId === message.repairedId;

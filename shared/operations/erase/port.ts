@@ -9,7 +9,7 @@ export type SearchedTable = MessageTable | 'lanes' | 'inboxLanes' | 'keys';
 /** A lane's texts that may quote a message. */
 export type LaneText = 'last_error' | 'throttled_reason';
 
-/** Valid JSON, so that reports and indexes that parse payloads keep working. */
+/** Replaces an erased payload. It is valid JSON, so that reports and indexes that parse payloads keep working. */
 export const ERASED_PAYLOAD = '{}';
 /** Stands for an error text where some text must stay. */
 export const ERASED_TEXT = 'Erased';
@@ -43,7 +43,7 @@ export interface Erasures {
   eraseLaneText(lane: LaneName, column: LaneText): Promise<unknown>;
   /** The next keys of the inbox after a row of this list: `consumer`, `source`, `partition_key`. */
   keys(after: Row | undefined, rows: number): Rows;
-  /** Names the errors that concern one table only. */
+  /** Classifies an error that affects only one table, so that the erasure can go on. Undefined for any other error. */
   obstacle(error: unknown): 'denied' | 'timeout' | undefined;
 }
 

@@ -35,7 +35,10 @@ export class Run {
     this.request = request;
   }
 
-  /** Works on one table. Returns undefined if it is an unused archive, or if it stood in the way: the answer says that. */
+  /**
+   * Runs `work` on one table. Returns undefined if the table is an empty archive. It also does so if access is
+   * denied or a statement times out, and the answer then lists the table as unsearched.
+   */
   async on<T>(table: SearchedTable, work: () => Promise<T>): Promise<T | undefined> {
     try {
       if (table === 'outboxArchive' && (await this.#store.archive()) === 'empty') return undefined;
@@ -51,7 +54,7 @@ export class Run {
     }
   }
 
-  /** Notes that the table may hold more than the answer says. */
+  /** Records that the table was not fully searched, and why. */
   leave(table: SearchedTable, reason: string): void {
     this.#unsearched.set(table, { table: this.erasures.nameOf(table), reason });
   }
@@ -62,7 +65,7 @@ export class Run {
     return { dryRun, changed, refused, alreadyErased, erasedLanes, remaining, unsearched, next };
   }
 
-  /** An application's trigger may quote the row in its error. */
+  /** Removes the search text from an error, because an application's trigger may quote the row in its error. */
   #withoutSearch(error: unknown): unknown {
     const said = errorText(error);
     const safe = hiding(said, this.request.containing);

@@ -43,7 +43,10 @@ export async function eraseMatches(run: Run, boxes: readonly Box[]): Promise<str
   return null;
 }
 
-/** `last` is undefined at the end of the table. */
+/**
+ * Reads one page, and returns up to `room` matches. `last` is the id to continue after, or undefined at the table's
+ * end.
+ */
 async function nextPage(run: Run, table: MessageTable, after: string | null, room: number) {
   const { erasures } = run;
   const { containing } = run.request;
@@ -51,7 +54,8 @@ async function nextPage(run: Run, table: MessageTable, after: string | null, roo
   const selection = selectionIn(run, table);
   const among = after === null ? await shortlist(run, table, selection) : undefined;
   const sizes = await erasures.sizes(table, { after, among, rows: PAGE.rows, contents });
-  // A shortlist's rows can be purged meanwhile, so only its own length says whether more follow.
+  // With a shortlist, its length decides whether more pages follow. `sizes` can be shorter, if rows were purged
+  // meanwhile.
   const pageEnd = (among ?? sizes.map((row) => row.text('id')))[PAGE.rows - 1];
   const ids = idsThatFit(sizes);
   const [first, last] = [ids[0], ids.at(-1)];
@@ -59,7 +63,7 @@ async function nextPage(run: Run, table: MessageTable, after: string | null, roo
   const rows = await erasures.read(table, { ...selection, among, first, last, contents });
   const matches = rows.map((row) => storedMessage(table, row)).filter((one) => holds(one, containing));
   const cut = matches.length > room ? matches[room - 1]?.id : undefined;
-  // The archive's rows of one id stay together.
+  // The archive can have several rows with one id. Keep them on one page, because the next starts after that id.
   if (cut) return { matches: matches.slice(0, matches.findLastIndex(({ id }) => id === cut) + 1), last: cut };
   return { matches, last: ids.length < sizes.length ? last : pageEnd };
 }
@@ -72,9 +76,9 @@ function selectionIn({ request }: Run, table: MessageTable): Selection {
 }
 
 /**
- * With `since`, a table's first page holds only messages that pass the filters. That page is usually the last. If not,
- * the walk goes on behind it: asking again for each page would read the whole period each time. The archive has no index
- * of time.
+ * With `since`, finds the ids for a table's first page through the indexes on time, so that older rows are not
+ * read. That page is usually the last. If not, the normal walk by id continues after it, because a shortlist for
+ * each page would read the whole period each time. The archive has no index on time, so it gets no shortlist.
  */
 async function shortlist({ erasures }: Run, table: MessageTable, selection: Selection) {
   const { since } = selection;
@@ -82,13 +86,13 @@ async function shortlist({ erasures }: Run, table: MessageTable, selection: Sele
   return await erasures
     .recentIds?.(table, { ...selection, since, rows: PAGE.rows })
     .catch((error: unknown) => {
-      // The walk's statements are smaller, and may still get through.
+      // After a timeout, fall back to the walk by id. Its statements are smaller, and may still succeed.
       if (erasures.obstacle(error) === 'timeout') return undefined;
       throw error;
     });
 }
 
-/** The first row always fits. */
+/** Returns the leading ids whose rows fit into a page's bytes. The first is always included, however large it is. */
 function idsThatFit(sizes: readonly Row[]): string[] {
   const ids: string[] = [];
   let bytes = 0;

@@ -35,7 +35,8 @@ export function storedMessage(table: MessageTable, row: Row): StoredMessage {
   const header = (name: string) => (typeof given[name] === 'string' ? given[name] : undefined);
   const link = header(originalHeader);
   const originalId = link !== undefined && isUuid(link) ? link.toLowerCase() : undefined;
-  // Ingest recognises a message that an earlier release stored by its sender's source.
+  // Keep the headers with the sender's id and source. Ingest needs the source to recognise a duplicate of a message
+  // that an earlier release stored.
   const [senderId, sender] = table === 'inbox' ? [header(names.id), header(names.source)] : [];
   const headers = JSON.stringify({
     [names.id]: senderId,
@@ -70,7 +71,8 @@ export function storedMessage(table: MessageTable, row: Row): StoredMessage {
       id,
       ended: row.textOrNull('ended'),
       headers: headers === '{}' ? null : headers,
-      // Lists find a Discarded inbox row by its error. The links stay, so that a second run finds the other row.
+      // A Discarded row keeps a placeholder, because lists find Discarded inbox rows by their error. It also keeps
+      // the link to its repaired message, so that a repeated erasure still finds that row.
       lastError:
         state === State.Discarded ? `${ERASED_TEXT}${repairedId ? `\nRequeued as ${repairedId}` : ''}` : null,
     },
@@ -83,7 +85,10 @@ function placeOf(state: number, erased: boolean): StoredMessage['place'] {
   return erased ? 'erased' : 'finished';
 }
 
-/** Reads only the operator's note. The error behind it may quote a sender. */
+/**
+ * Returns the repaired message's id from the note that `requeue --payload` left. It ignores the error after that
+ * note, which may quote a sender's text.
+ */
 function repairedIn(lastError: string | null): string | undefined {
   const id = lastError?.split('\nLast error: ', 1)[0]?.match(/\nRequeued as (\S+)$/)?.[1];
   return id !== undefined && isUuid(id) ? id : undefined;

@@ -7,7 +7,7 @@ export interface Remainder {
   readonly reason: string;
 }
 
-/** A table that may hold more than the answer says. */
+/** A table that was not fully searched, so it may still hold matching data. */
 export interface Unsearched {
   readonly table: string;
   readonly reason: string;

@@ -6,8 +6,8 @@ export interface ReplayNotice {
   /** The Processed messages that are selected. */
   readonly messages: number;
   /**
-   * Before the replay: keys that have a message which is not selected behind one that is. After it: keys in which such a
-   * message has run ahead of a replayed one.
+   * Before the replay: the keys in which a selected message is followed by one that is not selected. After it: the
+   * keys in which such a later message has run before a replayed one.
    */
   readonly keysWithLater: Count;
   /** What will happen, or why nothing matches, in whole sentences. */

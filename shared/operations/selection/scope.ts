@@ -1,4 +1,7 @@
-/** What keeps `all` from meaning a whole table. It runs in the browser too: import nothing from Node. */
+/**
+ * A command with `all` must name a scope, such as a lane, so that it cannot change a whole table by accident. This
+ * file runs in the browser too: import nothing from Node.
+ */
 import type { FilterName } from './filters.ts';
 
 /** A field that selects messages: a filter, or a search that only some commands have. */

@@ -4,7 +4,10 @@ import type { Sharing, StatusResponse } from '../responses.ts';
 import type { Row } from '../rows.ts';
 import { sharingNotes } from './wording.ts';
 
-/** Reads a lane's `owners` and `now_ms`. Undefined if it has one deployment, or is shared on purpose. */
+/**
+ * Returns the deployments that share a lane, from its `owners` and `now_ms`. Undefined if it has only one
+ * deployment, or is shared on purpose.
+ */
 export function sharingOf(row: Row): Sharing | undefined {
   const records = ownersIn(row.textOrNull('owners'));
   if (records.some(({ deployment }) => deployment.accepted)) return undefined;
@@ -36,7 +39,10 @@ function overlap(a: OwnerRecord, b: OwnerRecord, nowMs: number): boolean {
   return bothRun && Math.min(a.seen, b.seen) >= Math.max(a.since, b.since) + OVERLAP_MS;
 }
 
-/** The doctor's findings. Only an overlap is a problem: until then, it may be a rename or a restore. */
+/**
+ * The doctor's findings about shared lanes. Sharing is a problem only once two deployments have run side by side
+ * for 15 minutes. Until then, it may be a rename or a restore.
+ */
 export function ofSharedTables({ lanes }: StatusResponse): readonly Found[] {
   return sharingNotes(lanes).map(({ overlap, what, todo }) => ({
     severity: overlap ? 'problem' : 'ok',

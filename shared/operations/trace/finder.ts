@@ -13,7 +13,10 @@ const MOST_SOURCES = 20;
 const MOST_EXTERNAL_IDS = 10;
 
 const boxes = ['outbox', 'inbox'] as const;
-/** If there are too many matches, the earlier stretches win. A message that ends meanwhile moves to a later one. */
+/**
+ * The order of the search. Failed and pending messages come first, so they are kept if there are too many matches.
+ * A message that finishes during the search moves to a stretch that is read later.
+ */
 const stretches: readonly Stretch[] = ['failed', 'pending', 'before', 'after'];
 
 export interface Found {
@@ -96,7 +99,7 @@ export class Finder {
     );
   }
 
-  /** With a source, an index finds an external id at any age. */
+  /** Looks up each external id in each source. An index covers that pair, so this finds messages of any age. */
   async #byExternalIds(ids: readonly string[], sources: readonly string[]): Promise<void> {
     for (const source of sources) {
       for (const externalMessageId of ids) {
@@ -127,7 +130,10 @@ export class Finder {
   }
 }
 
-/** A UUID means the same message everywhere. Another external id, such as 4711, does so only within its source. */
+/**
+ * Returns a value that is the same for all rows of one message. A UUID identifies a message everywhere. Another
+ * external id, such as 4711, does so only together with its source.
+ */
 function identityOf({ id, source, externalMessageId }: ListedMessage, row: Row): string {
   const senders: unknown = Object(jsonOf(row.textOrNull('headers')))[names.id];
   const ids = externalMessageId === null ? [id] : [String(senders), externalMessageId];

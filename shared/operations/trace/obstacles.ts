@@ -36,7 +36,7 @@ export function obstaclesIn(
     if (place === 'processed' || place === 'discarded' || place === 'leased') return null;
     if (place === 'failed') return { kind: 'failed', reason };
     if (place === 'parked') return await ofKey(message);
-    // A refunded attempt leaves only its error. So does a requeue, but also no time.
+    // Refunds and requeues both leave an error with no retry counted. Only a refund sets `nextAttemptAt`.
     const retrying = retryCount > 0 || (reason !== null && message.nextAttemptAt !== null);
     return (
       ofLane(statuses.get(JSON.stringify(message.lane))) ?? (retrying ? { kind: 'retrying', reason } : null)
@@ -48,7 +48,7 @@ function ofLane(status: LaneStatus | undefined): Obstacle | null {
   if (!status) return null;
   const { pause, breaker, throttled, rate } = status;
   if (pause) return { kind: 'paused', reason: `${pause.by ?? 'an operator'}: ${pause.reason ?? ''}` };
-  // A handler that was removed during an outage leaves its type unavailable for good.
+  // Check for a missing handler before an outage. If a handler is removed during one, its type stays unavailable.
   if (seemsUnhandled(status)) return { kind: 'no-handler', reason: handlerNote(status) };
   if (breaker) return { kind: 'unavailable', reason: breaker.lastError };
   if (throttled) return { kind: 'throttled', reason: throttled.reason };
