@@ -1,9 +1,11 @@
 /**
- * A replay goes key by key, and through each key in sequence order. So only the last key of a page can continue on the
- * next, and the cursor needs one flag to keep that key stopped.
+ * Splits a replay's selection into pages. A replay goes key by key, and through each key in sequence order. If a
+ * message cannot be replayed, its key is *stopped*: the key's later messages are refused too. Only a page's last
+ * key can continue on the next page, so the cursor needs just one flag for that.
  *
- * No index has that order, because every message would pay for it. A read therefore sorts the whole selection, and this
- * process keeps the rows of the next pages. They are only candidates: each change checks its rows again.
+ * No index has this order, because it would slow down every message's writes. A read therefore sorts the whole
+ * selection, and this process caches the rows of the next pages. They may be stale, so each change checks them
+ * again.
  */
 import { createHash } from 'node:crypto';
 import * as v from 'valibot';
@@ -40,7 +42,7 @@ export interface Page {
   readonly candidates: readonly Candidate[];
   /** A warning, if no worker serves the lane of this candidate. */
   unserved(candidate: Candidate): string | undefined;
-  /** The key that the previous page stopped, if it did. */
+  /** The previous page's last key, if one of its messages could not be replayed. */
   readonly stopped: readonly string[];
   /** On the first page: the given ids that neither box has. */
   readonly missing: readonly string[];
@@ -77,7 +79,7 @@ const cursorFields = v.strictObject({
 });
 type Cursor = v.InferOutput<typeof cursorFields>;
 
-/** The page that a request asks for. The first fixes the period, and the cursor carries it on. */
+/** Returns the page that a request asks for. The first page fixes the time range, and the cursor passes it on. */
 export async function pageOf(
   store: Operations,
   request: RequestOf<'replay'>,
@@ -157,7 +159,10 @@ async function extentsOf({ replays }: Operations, queries: readonly ReplayQuery[
   return extents;
 }
 
-/** Reads as many rows as a request may have ids, so that one read finds all of those. */
+/**
+ * Reads the candidates for the next pages. Its limit covers the most ids that a request may name, so a replay by
+ * ids needs only one read.
+ */
 async function read(
   store: Operations,
   queries: readonly ReplayQuery[],

@@ -8,7 +8,10 @@ type Rows = Promise<readonly Row[]>;
 /** The `key` of a message that has no partition key. Any other is an odd 64-bit hash of the key and its scope. */
 export const NO_KEY = '0';
 
-/** A replayed outbox row is young, and stands in front of older ones. A status looks for those in this many rows of a bucket. */
+/**
+ * A replay resets an outbox row's age but not its position, so a bucket's first row may not be its oldest. `status`
+ * then scans this many rows of the bucket for the first one that was not replayed.
+ */
 export const replayedSearch = 200;
 
 /** The rows with these ids in any state, or else the Processed rows that match the filter. */

@@ -21,7 +21,7 @@ export async function replay(
   const waitLimit = new WaitLimit(request.waitSeconds);
   const page = await pageOf(store, request, deployment);
   const { since, until, candidates } = page;
-  // A message that is already replayed has its place in its key, so it stops nothing.
+  // Skip messages that are already replayed. They are in the right order, so their keys' later messages may follow.
   const open = candidates.filter(({ row }) => !row.flag('again'));
   const wanted = unbroken(
     open,
@@ -125,7 +125,7 @@ class Change {
     for (const one of batch) if (one.key !== NO_KEY && !this.replayed.has(one)) this.#stopped.add(one.key);
   }
 
-  /** These rows may have changed since they were selected, so it reads them again. */
+  /** Finds out why these messages were not replayed. It reads them again, because they may have changed meanwhile. */
   async #explain(box: Candidate['box'], left: readonly Candidate[]): Promise<void> {
     const rows = await this.#store.replays.select({ box, ids: idsOf(left), until: this.#until }, left.length);
     const now = new Map(rows.map((row) => [row.text('id'), refusal(candidateOf(box, row), this.#until)]));

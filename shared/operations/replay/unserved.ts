@@ -4,7 +4,10 @@ import type { Deployment, Operations } from '../port.ts';
 import type { LaneName, LaneStatus } from '../responses.ts';
 import { statusOf } from '../status.ts';
 
-/** A sender chooses the names of types, but only those that had a handler have Processed messages. */
+/**
+ * The most lanes to check. A sender cannot exceed it by inventing types, because only types that once had a handler
+ * have Processed messages.
+ */
 const MAX_LANES = 500;
 
 /** Returns a function that gives a warning for each of these lanes that no worker serves any more. */
