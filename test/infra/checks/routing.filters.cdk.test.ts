@@ -24,7 +24,7 @@ test.each<[string, string, 'relaybox' | 'plain', Partial<sns.CfnSubscriptionProp
     'PASS',
     'a filter on other sources',
     'plain',
-    { filterPolicy: bySource('a', { 'anything-but': 'orders' }) },
+    { filterPolicy: bySource('a', { prefix: 'b' }, { suffix: 'c' }, { 'anything-but': 'orders' }) },
   ],
   [
     'PASS',
@@ -54,6 +54,12 @@ test.each<[string, string, 'relaybox' | 'plain', object]>([
   ['WARNING', "a rule on a payload's field", 'relaybox', byRegion],
   ['PASS', "a rule on a payload's field", 'plain', byRegion],
   ['PASS', 'a rule on detail.data', 'relaybox', { source: ['shop'], detail: { data: { region: ['eu'] } } }],
+  [
+    'PASS',
+    'a rule for events without the mark',
+    'plain',
+    { source: ['shop'], detail: { metadata: { relaybox: [{ exists: false }], partitionKey: ['a'] } } },
+  ],
   ['WARNING', 'a rule on the mark', 'plain', { source: ['shop'], detail: { metadata: { relaybox: ['1'] } } }],
   [
     'WARNING',
@@ -98,4 +104,18 @@ test('the advice to choose plain names the subscriptions and rules that it would
   }).join('\n');
   expect(found).toContain('change App/Audit, because');
   expect(found).toContain('change App/Pattern, App/Path, because');
+});
+
+test('a rule for the default format is fine on a bus that gets both formats', () => {
+  const found = findings((stack) => {
+    const bus = new events.EventBus(stack, 'Bus');
+    const eventPattern = { source: ['shop'], detail: { metadata: { relaybox: ['1'] } } };
+    new events.CfnRule(stack, 'Rule', { eventBusName: bus.eventBusName, eventPattern });
+    const destinations = {
+      old: Destination.eventBus(bus),
+      plain: Destination.eventBus(bus, { format: 'plain' }),
+    };
+    return { source: 'shop', destinations };
+  });
+  expect(found.join()).not.toContain('No message matches');
 });
