@@ -86,7 +86,8 @@ describe.each([
       },
       { settings, messages },
     );
-    expect((await stored()).sort()).toEqual(NAMES.map((to) => [to, to]));
+    // The message that the caller changed keeps the key that it had at the call.
+    expect((await stored()).flat().sort()).toEqual([' cy ', 'ann', 'ann', 'bob', 'bob', 'cy']);
   });
 
   it('runs an async schema on one message of a list at a time', async () => {
