@@ -8,6 +8,7 @@ import { testRelaybox } from '../../shared/testing/index.ts';
 import { compile } from '../support/compile.ts';
 import { extract } from '../support/guides.ts';
 import { generatePrisma } from '../support/prisma.ts';
+import { linkTool } from '../support/tools.ts';
 
 const box = await testRelaybox({
   url: inject('postgresUrl'),
@@ -127,6 +128,7 @@ test('the examples of ORMs run', async () => {
   const prisma = await generatePrisma(7);
   cpSync(`${prisma.folder}/generated`, `${folder}/generated`, { recursive: true });
   await prisma.remove();
+  linkTool(folder, '@prisma/client');
   expect(await compile(`${folder}/with-prisma.ts`)).toBe('');
   await (await import(`${folder}/place-order.ts`)).placeOrder(
     new Kysely({ dialect: new PostgresDialect({ pool }) }),

@@ -13,7 +13,10 @@ const readJson = async (...path: string[]) => JSON.parse(await readFile(join(...
 /** Gives a release's checkout the versions of its lock file. It borrows the repository's packages if those have them all. */
 export async function providePackages(folder: string, repository: string): Promise<void> {
   const { packages: wanted } = await readJson(folder, 'package-lock.json');
-  const { packages: present } = await readJson(repository, 'package-lock.json');
+  const { packages: installed } = await readJson(repository, 'package-lock.json');
+  // Up to 0.6.0, a release's lock file also lists the test tools. Its build does not need them.
+  const { packages: tools } = await readJson(repository, 'test/.tools/package-lock.json');
+  const present = { ...tools, ...installed };
   const same = Object.keys(wanted).every((path) => !path || wanted[path].version === present[path]?.version);
   if (same) return await symlink(join(repository, 'node_modules'), join(folder, 'node_modules'), 'junction');
 

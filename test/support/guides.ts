@@ -1,6 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { scratchFolder } from './scratch.ts';
+import { linkTool } from './tools.ts';
 
 /** The guides continue in the start guide's project, whose compiler refuses an import with `.ts`. This one needs it. */
 export const withExtensions = (code: string) => code.replace(/(from '\.\.?\/[\w/-]+)'/g, "$1.ts'");
@@ -11,9 +12,9 @@ export function extract(guide: string): string {
   const source = (_: string, entry: string) =>
     `from ${JSON.stringify(resolve(exports[`.${entry}`].module.replace(/dist\/(.*)\.js/, '$1.ts')))}`;
   const folder = scratchFolder();
-  const blocks = readFileSync(`docs/guides/${guide}.md`, 'utf8').matchAll(
-    /^```(?:ts|typescript)\n(?:\/\/ (\S+)\n)?(.*?)^```/gms,
-  );
+  const page = readFileSync(`docs/guides/${guide}.md`, 'utf8');
+  if (page.includes("from 'prisma/")) linkTool(folder, 'prisma');
+  const blocks = page.matchAll(/^```(?:ts|typescript)\n(?:\/\/ (\S+)\n)?(.*?)^```/gms);
   for (const [index, [, name = `${index + 1}.ts`, code = '']] of [...blocks].entries()) {
     mkdirSync(dirname(`${folder}/${name}`), { recursive: true });
     writeFileSync(`${folder}/${name}`, withExtensions(code).replace(/from 'relaybox(.*)'/g, source));
