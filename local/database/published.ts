@@ -1,6 +1,6 @@
-import { defined } from '../../shared/core/input.ts';
 import { isUuid } from '../../shared/message/id.ts';
 import { State } from '../../shared/message/message.ts';
+import { connectAdmin } from './admin.ts';
 import type { Service } from './database.ts';
 
 /** What a service's outbox knows about some messages. */
@@ -19,11 +19,7 @@ export async function findInOutbox(
   service: Service | undefined,
   ids: readonly string[],
 ): Promise<Known> {
-  const engine = /^\s*(?:sqlserver|mssql)\b/i.test(url)
-    ? (await import('../../shared/engines/sqlserver/admin.ts')).sqlServerAdmin
-    : (await import('../../shared/engines/postgres/admin.ts')).postgresAdmin;
-  const { schema, outboxTable, inboxTable } = service ?? {};
-  const admin = engine.connect({ url }, defined({ schema, outboxTable, inboxTable }), { max: 1 });
+  const admin = await connectAdmin(url, service);
   const published: string[] = [];
   const unfinished: string[] = [];
   const waiting = ids.filter(isUuid);

@@ -7,7 +7,7 @@ import { part, relayboxIn } from '../support/infra/checked-app.ts';
 import { local } from '../support/local.ts';
 import { scratchFolder } from '../support/scratch.ts';
 
-test('relaybox local shows an ignored field, an unknown destination and a missing grantProduce', {
+test('relaybox local shows an ignored field, an unknown destination, a missing grantProduce and an unhandled type', {
   timeout: 240_000,
 }, async () => {
   const folder = scratchFolder();
@@ -16,6 +16,7 @@ test('relaybox local shows an ignored field, an unknown destination and a missin
     `import { withTransaction } from ${JSON.stringify(resolve('shared/lambda/postgres/index.ts'))};
     export const handler = async (fields) => {
       await withTransaction(({ outbox }) => outbox.add({ messageType: 'due', payload: 1, ...fields }));
+      await withTransaction(({ inbox }) => inbox.add({ source: 'jobs', id: '1', messageType: 'order.plaecd', payload: 1 }));
       process.emitWarning('The end');
       return 'added';
     };`,
@@ -49,6 +50,7 @@ test('relaybox local shows an ignored field, an unknown destination and a missin
   expect(await warningsOf('Forgotten', { destination: 'orders' })).toEqual([
     expect.stringContaining('grantProduce'),
   ]);
+  await run.says(/no handler for "order.plaecd"/);
   run.child.kill('SIGINT');
   await run.ended;
 });
