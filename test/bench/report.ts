@@ -20,13 +20,15 @@ const tables = {
 const forUsers = new Set([
   '`inboxHandler`',
   '`sqsConsumer`, 100 records an invocation',
-  'Plain transactions, without Relaybox',
+  'Plain transactions, with a deduplicating insert',
+  'Plain transactions, without deduplication',
   '`inboxBatchHandler`, one statement per batch',
   'pg-boss, one statement per batch',
   'Relay to SQS (10 ms a call)',
 ]);
 
-export type Table = keyof typeof tables;
+/** The table `trips` stands in the manual. */
+export type Table = keyof typeof tables | 'trips';
 
 export interface Goal {
   readonly name: string;
@@ -93,7 +95,9 @@ export function shown(value: number, digits = 3): string {
 
 /** Replaces every measured figure in the docs. */
 export async function writeDocs(report: Report): Promise<void> {
-  const { setup, goals, figures, counts } = report;
+  const { setup, goals, counts } = report;
+  const trips = report.figures.filter(({ table }) => table === 'trips');
+  const figures = report.figures.filter(({ table }) => table !== 'trips');
   const others = figures.filter(({ name }) => !forUsers.has(name));
   const blocks = Object.entries(tables).map(([name, heading]) => [
     name,
@@ -108,6 +112,7 @@ export async function writeDocs(report: Report): Promise<void> {
   });
   await fill(MANUAL, {
     setup: [setup],
+    trips: figureTable('Round trips for each message', trips),
     rates: figureTable(
       tables.handling,
       figures.filter(({ name }) => forUsers.has(name)),
