@@ -6,18 +6,23 @@ import { linkTool } from './tools.ts';
 /** The guides continue in the start guide's project, whose compiler refuses an import with `.ts`. This one needs it. */
 export const withExtensions = (code: string) => code.replace(/(from '\.\.?\/[\w/-]+)'/g, "$1.ts'");
 
-/** Writes a guide's code blocks to files that import the sources. Blocks without a name are numbered. */
-export function extract(guide: string): string {
+/** Points the imports of the package at its sources. */
+export function withSources(code: string): string {
   const { exports } = JSON.parse(readFileSync('package.json', 'utf8'));
   const source = (_: string, entry: string) =>
     `from ${JSON.stringify(resolve(exports[`.${entry}`].module.replace(/dist\/(.*)\.js/, '$1.ts')))}`;
+  return code.replace(/from 'relaybox(.*)'/g, source);
+}
+
+/** Writes a guide's code blocks to files that import the sources. Blocks without a name are numbered. */
+export function extract(guide: string): string {
   const folder = scratchFolder();
   const page = readFileSync(`docs/guides/${guide}.md`, 'utf8');
   if (page.includes("from 'prisma/")) linkTool(folder, 'prisma');
   const blocks = page.matchAll(/^```(?:ts|typescript)\n(?:\/\/ (\S+)\n)?(.*?)^```/gms);
   for (const [index, [, name = `${index + 1}.ts`, code = '']] of [...blocks].entries()) {
     mkdirSync(dirname(`${folder}/${name}`), { recursive: true });
-    writeFileSync(`${folder}/${name}`, withExtensions(code).replace(/from 'relaybox(.*)'/g, source));
+    writeFileSync(`${folder}/${name}`, withSources(withExtensions(code)));
   }
   return folder;
 }

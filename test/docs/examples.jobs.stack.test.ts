@@ -1,0 +1,58 @@
+import { execFile } from 'node:child_process';
+import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { Payments } from '../../examples/jobs/laptop/payments.ts';
+import { query } from '../../local/database/database.ts';
+import { withSources } from '../support/guides.ts';
+import { local } from '../support/local.ts';
+import { scratchFolder } from '../support/scratch.ts';
+
+vi.setConfig({ testTimeout: 600_000 });
+
+function copyOfExample(): string {
+  const folder = scratchFolder();
+  cpSync('examples/jobs', folder, { recursive: true });
+  for (const file of globSync(`${folder}/**/*.ts`))
+    writeFileSync(file, withSources(readFileSync(file, 'utf8')));
+  return folder;
+}
+
+async function node(cwd: string, ...args: string[]): Promise<string> {
+  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd }).catch((error) =>
+    expect.fail(`${error.message}${error.stdout}`),
+  );
+  return stdout;
+}
+
+test('the jobs example compiles, and passes its own tests', async () => {
+  const folder = copyOfExample();
+  // Our sources need a newer library than the package's declarations do.
+  await node(folder, resolve('node_modules/typescript/bin/tsc'), '--lib', 'es2024');
+  expect(await node(folder, '--test')).toContain('pass 9');
+});
+
+test('under relaybox local, a flaky card is charged once, and an unpaid invoice gets its reminder', async () => {
+  const folder = copyOfExample();
+  const payments = new Payments();
+  vi.stubEnv('PAYMENTS_PORT', new URL(await payments.start()).port);
+  onTestFinished(() => payments.stop().then(() => void vi.unstubAllEnvs()));
+  vi.stubEnv('CDK_OUTDIR', 'cdk.out');
+  await node(folder, 'app.ts', '--laptop');
+  const args = ['--app', 'cdk.out', '--migrations', 'tables.sql'];
+  const run = local([...args, '--port', '0', '--no-watch', '--json'], folder);
+  const { http, databases } = JSON.parse((await run.says(/^\{"http".*\}$/m))[0]);
+  const eventually = (sql: string) =>
+    expect.poll(() => query('postgres', databases[0].url, sql), { timeout: 240_000, interval: 1000 });
+
+  vi.stubEnv('WEBHOOK_URL', `${http}/Webhook`);
+  await node(folder, 'laptop/send.ts', 'invoice.issued', 'A1', 'expired');
+  await node(folder, 'laptop/send.ts', 'invoice.issued', 'A2', 'flaky');
+  await eventually('SELECT id FROM invoices WHERE paid').toEqual([{ id: 'A2' }]);
+  await eventually("SELECT FROM reminders WHERE invoice_id = 'A1'").toHaveLength(1);
+  expect([...payments.charges.values()]).toEqual(['A2']);
+  expect(run.output.text).not.toMatch(/\[Warning at|no handler for/);
+  run.child.kill('SIGINT');
+  expect(await run.ended).toBe(0);
+});
