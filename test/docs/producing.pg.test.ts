@@ -58,7 +58,7 @@ test('an id that has left the outbox is added again, and the inbox drops it', as
 });
 
 test('the reminder replaces one that waits, and follows one that was sent', async () => {
-  const { remind } = await import(`${extract('../producing')}/remind.ts`);
+  const { handler: remind } = await import(`${extract('../producing')}/remind.ts`);
   const handle = vi.fn();
   await box.query("INSERT INTO carts VALUES ('a')");
   for (const sent of [1, 2]) {
