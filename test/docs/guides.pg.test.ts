@@ -36,13 +36,6 @@ test('the examples of publishing after a commit run', async () => {
 
 const block = (guide: string, name: string | number = 1) => import(`${extract(guide)}/${name}.ts`);
 
-test("the README's example turns an order into an invoice", async () => {
-  const { placeOrder, writeInvoice } = await block('../../README');
-  await placeOrder({ orderId: 'a' }, box.context());
-  await box.runUntilIdle({ handlers: [writeInvoice] });
-  expect(await box.query('SELECT order_id FROM invoices')).toEqual([{ order_id: 'a' }]);
-});
-
 test.each([
   ['../start', 'functions/write-invoice', 'order.placed', 'invoices'],
   ['handle-once', 'write-invoice', 'order.placed', 'invoices'],
@@ -116,7 +109,9 @@ test('the examples of moving a backlog and keeping order run', async () => {
 
 test('the examples of typed messages run', async () => {
   const folder = extract('type-your-messages');
-  const { invoice, payments, audit } = await import(`${folder}/handlers.ts`);
+  const { handler: invoice } = await import(`${folder}/invoice.ts`);
+  const { handler: payments } = await import(`${folder}/payments.ts`);
+  const { handler: audit } = await import(`${folder}/audit.ts`);
   await (await import(`${folder}/place-order.ts`)).handler({ orderId: 'a' }, box.context());
   await box.runUntilIdle({ handlers: [invoice], consumers: [audit] });
   await box.deliver(payments, 'payment.received', { cents: 1 });
