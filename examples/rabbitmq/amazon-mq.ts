@@ -13,6 +13,7 @@ export async function handler(event: RabbitMqEvent, context: Context): Promise<v
       decode(value),
     ]);
     const properties = { ...basicProperties, headers: Object.fromEntries(headers) };
+    // Lambda's events have at most 6 MB, so no message is too large to store.
     await store(properties, Buffer.from(data ?? '', 'base64'), { context });
   }
 }

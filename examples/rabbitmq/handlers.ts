@@ -7,10 +7,10 @@ const RECORD = 'INSERT INTO order_history (customer, order_id, step) VALUES ($1,
 
 export const placed = inboxHandler(
   { messageType: 'order.placed', schema },
-  async ({ id, payload }, { tx, outbox }) => {
+  async ({ source, id, replay, payload }, { tx, outbox }) => {
     await tx.query(RECORD, [payload.customer, payload.orderId, 'placed']);
     await outbox.add({
-      id: messageId('order.invoiced', id),
+      id: messageId('billing/order.invoiced', source, id, replay ?? 0),
       destination: 'orders',
       messageType: 'order.invoiced',
       partitionKey: payload.customer,
