@@ -4,6 +4,7 @@ import type { Operations } from '../port.ts';
 import { demand } from '../requests.ts';
 import type { Box, Changed, Count, ReplayNotice } from '../responses.ts';
 import type { ReplayQuery } from './port.ts';
+import { reachWarnings } from './reach.ts';
 
 /** No index finds a key's finished messages, so the search for later ones reads history. This keeps it in proportion. */
 export const searchRows = (messages: number): number => 100_000 + 10 * messages;
@@ -45,6 +46,7 @@ export async function noticeOf(
     else if (!query.ids) warnings.push(await whyNothing(store, query));
   }
   if (messages > 0) warnings.push(laterText(keysWithLater));
+  for (const query of queries) warnings.push(...(await reachWarnings(store, query)));
   const unserved = new Set(changed.flatMap(({ heldUp }) => heldUp ?? []));
   return { messages, keysWithLater, warnings: [...(keyed ? [PAUSE_FIRST] : []), ...warnings, ...unserved] };
 }

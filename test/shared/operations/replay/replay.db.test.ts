@@ -220,7 +220,10 @@ describe.for(['inbox', 'outbox'] as const)('a replay in the %s', (box) => {
 
   it('says why nothing may match', async () => {
     const { notice } = await replay({ ...all, dryRun: true });
-    expect(notice?.warnings).toEqual([expect.stringMatching(box === 'inbox' ? /sqsConsumer/ : /archived/)]);
+    expect(notice?.warnings).toEqual([
+      expect.stringMatching(box === 'inbox' ? /sqsConsumer/ : /archived/),
+      expect.stringContaining('holds no Processed messages'),
+    ]);
   });
 });
 

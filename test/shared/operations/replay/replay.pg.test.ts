@@ -37,3 +37,14 @@ it('goes through all pages, although another program wrote a message that was cr
   const pages = await inPages({ ...lane, all: true, limit: 2 });
   expect(pages.flatMap(({ changed }) => changed)).toHaveLength(3);
 });
+
+it('previews a replay although the archive is locked, and says that it could not check its reach', async () => {
+  const { lane, processed, replay } = replayingOn(db, 'outbox');
+  await processed(['0']);
+  const script = await db.inbox.begin(limits);
+  await script.executor.query('SET LOCAL idle_in_transaction_session_timeout = 0', []);
+  await script.executor.query(`LOCK TABLE ${db.tables.archive}`, []);
+  const preview = await replay({ ...lane, all: true, dryRun: true }).finally(() => script.rollback());
+  expect(preview.changed).toHaveLength(1);
+  expect(preview.notice?.warnings).toContainEqual(expect.stringMatching(/may not reach back.*check failed/));
+});
