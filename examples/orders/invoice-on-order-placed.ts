@@ -1,15 +1,18 @@
 import { type HandlerContext, inboxHandler, sql } from '#orders-database';
+import { messageId } from '../../shared/message/id.ts'; // 'relaybox'
 import type { Message } from '../../shared/message/message.ts'; // 'relaybox'
 import { OrderPlaced } from './events.ts';
 
 /** Writes an invoice and announces it. Both commit together with the message's Processed mark. */
 export async function writeInvoice(
-  { payload }: Message<OrderPlaced>,
+  { source, id, replay, payload }: Message<OrderPlaced>,
   { tx, outbox }: HandlerContext,
 ): Promise<void> {
   const { orderId, amountCents } = payload;
   await tx.query(sql.insertInvoice, [orderId, amountCents]);
   await outbox.add({
+    // After a restore this runs again. With the same id, receivers drop the second copy.
+    id: messageId('invoicing/invoice.created', source, id, replay ?? 0),
     destination: 'events',
     messageType: 'invoice.created',
     payload: { orderId, amountCents },
