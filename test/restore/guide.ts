@@ -1,0 +1,27 @@
+import { readFileSync } from 'node:fs';
+
+export interface Step {
+  readonly number: number;
+  readonly title: string;
+  /** Its shell blocks. */
+  readonly blocks: readonly string[];
+}
+
+const page = readFileSync(new URL('../../docs/guides/restore.md', import.meta.url), 'utf8');
+
+/** The guide's numbered steps, in the page's order. */
+export const steps: readonly Step[] = [...page.matchAll(/^### (\d+)\. (.*?)\n(.*?)(?=^##)/gms)].map(
+  ([, number, title = '', text = '']) => ({
+    number: Number(number),
+    title,
+    blocks: [...text.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block = '']) => block),
+  }),
+);
+
+/** The steps that the guide has a sender skip. */
+export function isForReceivers({ number }: Step): boolean {
+  const found = /\*\*sender\*\*.* skip (\d+) to (\d+), and (\d+)\./.exec(page);
+  if (!found) throw new Error('The guide no longer says which steps a sender skips.');
+  const [from = 0, to = 0, also] = found.slice(1).map(Number);
+  return (number >= from && number <= to) || number === also;
+}
