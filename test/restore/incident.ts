@@ -19,10 +19,14 @@ export async function playIncident(shop: Shop, damaged: readonly Restorable[]): 
     backups.set(name, () => recover(point));
   }
   await fillEveryStage(shop);
+  // PostgreSQL logs a sequence 32 numbers ahead. With so few orders, no number would be given out twice.
+  await shop.orders.original.query("SELECT setval('effects_id_seq', max(id)) FROM effects");
   // The server's times are finer than a Date, so the point keeps its distance from the commits around it.
   await sleep(5);
   const point = new Date();
   await sleep(5);
+  // Recovery stops at the first commit after the point, which must come before the sequence logs again.
+  await shop.orders.original.query('SELECT pg_current_xact_id()');
   shop.enableAll();
   await shop.place(12);
   await shop.settled();
