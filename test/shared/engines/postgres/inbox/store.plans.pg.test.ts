@@ -145,7 +145,7 @@ test('claims are heap-only updates: no index is written', async () => {
     expect([unkeyedRows.length, keyedRows.length]).toEqual([50, 50]);
     const { rows } = await client.query(
       `SELECT relname, n_tup_upd::int AS updates, n_tup_hot_upd::int AS heap_only FROM pg_stat_xact_user_tables
-       WHERE relname IN ('inbox_messages', 'inbox_keys') ORDER BY relname`,
+       WHERE schemaname = 'public' AND relname IN ('inbox_messages', 'inbox_keys') ORDER BY relname`,
     );
     expect(rows).toEqual([
       { relname: 'inbox_keys', updates: 50, heap_only: 50 },
