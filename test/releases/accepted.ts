@@ -53,6 +53,7 @@ export const acceptedInApi: Accepted = {
   '0.4.0': [[/ defineMessages is gone or/, GENERIC]],
   '0.5.0': [[/ defineMessages is gone or/, GENERIC]],
   '0.6.0': [[/ defineMessages is gone or/, GENERIC]],
+  '0.7.0': [[/ defineMessages is gone or/, GENERIC]],
 };
 
 export const acceptedInCli: Accepted = {

@@ -1,0 +1,12 @@
+// Types as programs for 0.7.0 make and read them.
+import { defineMessages } from 'relaybox';
+import { withTransaction } from 'relaybox/postgres/lambda';
+import * as z from 'zod';
+
+const messages = defineMessages({ placed: { destination: 'orders', schema: z.object({ id: z.string() }) } });
+export const destination: 'orders' = messages.placed.destination;
+
+export const added: Promise<{ readonly added: boolean }> = withTransaction(
+  ({ outbox }) => outbox.add({ messageType: 'placed', payload: { id: '1' } }),
+  { messages },
+);
