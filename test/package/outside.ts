@@ -11,6 +11,7 @@ const versions = {
   '@swc/core': '1.16.32',
   '@swc/jest': '0.2.39',
   '@types/jest': '30.0.0',
+  '@yarnpkg/cli-dist': '4.19.0',
   tsx: '4.23.0',
   jest: '30.2.0',
   pnpm: '12.21.0',

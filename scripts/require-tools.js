@@ -1,0 +1,10 @@
+// This is JavaScript, because without the dev dependencies the machine's own Node runs it, and that may be Node 20.
+try {
+  await import('esbuild');
+} catch (error) {
+  if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error;
+  console.error(
+    'The build needs the dev dependencies, which npm leaves out if NODE_ENV is "production" or with --omit=dev. Run "npm ci --include=dev".',
+  );
+  process.exit(1);
+}
