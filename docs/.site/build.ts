@@ -1,6 +1,6 @@
 /** Builds the site into `dist` from the pages in docs/ and the doc comments. A broken link or an undocumented export fails it. */
 import { cpSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join } from 'node:path/posix';
 import { Application, Converter } from 'typedoc';
 import { build } from 'vitepress';
 
@@ -33,7 +33,7 @@ function checkAnchors(): void {
 function copyPages(): void {
   cpSync('../images', 'pages/images', { recursive: true });
   for (const page of globSync('**/*.md', { cwd: '..' }))
-    writePage(page, readFileSync(join('..', page), 'utf8'));
+    writePage(page.replaceAll('\\', '/'), readFileSync(join('..', page), 'utf8'));
   // The ready-made app's page stands beside its code.
   writePage('app.md', readFileSync('../../infra/README.md', 'utf8').replaceAll('(../docs/', '('));
 }
@@ -41,6 +41,7 @@ function copyPages(): void {
 function writePage(page: string, source: string): void {
   // The site has no source files, so a link to one becomes its path.
   const text = source
+    .replaceAll('\r\n', '\n')
     .replaceAll('../infra/README.md', 'app.md')
     .replace(/\[([^\]]+)\]\((\.\.\/[^)]+)\)/g, (link, label, target) => {
       const path = join('docs', dirname(page), target);

@@ -1,6 +1,7 @@
-import { globSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { dirname, join, matchesGlob } from 'node:path';
 import { expect, it } from 'vitest';
+import { findPaths } from '../support/paths.ts';
 
 const { files }: { files: string[] } = JSON.parse(readFileSync('package.json', 'utf8'));
 
@@ -13,7 +14,7 @@ function isPacked(path: string): boolean {
   return entry !== undefined && !entry.startsWith('!');
 }
 
-const pages = globSync('**/*.md', { exclude: ['**/node_modules'] }).filter(isPacked);
+const pages = findPaths('**/*.md', { exclude: ['**/node_modules'] }).filter(isPacked);
 
 it('tells the files of the package from those that only a clone has', () => {
   expect(pages).toEqual(expect.arrayContaining(['README.md', 'CHANGELOG.md', 'docs/guides/migrate.md']));
