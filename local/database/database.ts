@@ -4,6 +4,7 @@ import { UsageError } from '../../shared/core/errors.ts';
 import type { DriverRow } from '../../shared/core/values.ts';
 import { dialectOf } from '../../shared/testing/database.ts';
 import { runScript, scriptsAt } from '../../shared/testing/migrations/run.ts';
+import { registerEmbedded } from '../../shared/testing/pg-variables.ts';
 import type { Cleanup } from '../cleanup.ts';
 import { keepPostgres } from './kept-postgres.ts';
 import type { CreatedDatabase } from './sqlserver.ts';
@@ -39,7 +40,9 @@ export async function openDatabase(cleanup: Cleanup, engine: EngineName = 'postg
   if (!server) {
     const embedded = keepPostgres();
     cleanup.defer(() => embedded.stop());
-    return (await createDatabase(engine, await embedded.url, 'app')).url;
+    const { url, forget } = await registerEmbedded(await embedded.url);
+    cleanup.defer(async () => forget());
+    return (await createDatabase(engine, url, 'app')).url;
   }
   // A shared server may host several runs at once.
   const name = `local_${randomUUID().slice(0, 8)}`;

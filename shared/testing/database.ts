@@ -5,6 +5,7 @@ import type { DriverRow } from '../core/values.ts';
 import type { Dialect } from './dialect.ts';
 import { isSqlText } from './migrations/files.ts';
 import { runScript, type Script, scriptsAt } from './migrations/run.ts';
+import type { LocalPostgres } from './postgres.ts';
 
 /** SQL text, a `.sql` file, a folder of them (run in name order), or a function that runs your own migration tool. */
 export type Migration = string | URL | ((database: { readonly url: string }) => unknown);
@@ -69,9 +70,12 @@ export async function dialectOf(url: string, tables: TableNames = {}): Promise<D
   );
 }
 
-async function startEmbedded() {
+async function startEmbedded(): Promise<LocalPostgres> {
   const { startPostgres } = await import('./postgres.ts');
-  return startPostgres({ durable: false });
+  const { registerEmbedded } = await import('./pg-variables.ts');
+  const server = await startPostgres({ durable: false });
+  const { url, forget } = await registerEmbedded(server.url);
+  return { url, stop: () => server.stop().finally(forget) };
 }
 
 function scriptsOf(source: string | URL): Script[] {

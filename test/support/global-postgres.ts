@@ -19,6 +19,9 @@ declare module 'vitest' {
 /** One server for the whole run; every test file makes a database of its own on it. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
   const given = process.env['RELAYBOX_TEST_POSTGRES_URL'];
+  // Variables such as PGSSLMODE are for the developer's other databases, and the tests' own clients would obey them.
+  if (!given)
+    for (const name of Object.keys(process.env)) if (/^PG[A-Z]/.test(name)) delete process.env[name];
   const server = given
     ? { url: given, stop: async () => undefined }
     : await startPostgres({ durable: false });

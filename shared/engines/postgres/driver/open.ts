@@ -6,6 +6,7 @@ import type { Login } from '../../common/credentials.ts';
 import { trustedRoots, warnOfNoTls, warnOfWeakTls } from '../../common/tls.ts';
 import { Connection } from './connection.ts';
 import { projectUnknown, settingRefused } from './connection-errors.ts';
+import { embeddedServers } from './embedded-servers.ts';
 import { timeoutMs, WATCH_SOCKET } from './given-up.ts';
 import { announcedProcessId, listen } from './internals.ts';
 import { run } from './query.ts';
@@ -44,12 +45,15 @@ export async function openConnection(
   options: OpenOptions,
 ): Promise<Connection> {
   warnOfWeakTls(host.tls !== false, options.ca ?? host.ca);
-  if (!host.tls && /^(?:require|verify)/.test(process.env['PGSSLMODE'] ?? '')) warnOfNoTls('PGSSLMODE');
+  const embedded = embeddedServers.get(`${host.host}:${host.port}`);
+  if (!host.tls && !embedded && /^(?:require|verify)/.test(process.env['PGSSLMODE'] ?? ''))
+    warnOfNoTls('PGSSLMODE');
   const client = new pg.Client({
     host: host.host,
     port: host.port ?? 5432,
     database: host.database,
     ...login,
+    ...embedded,
     // Node verifies the chain and the host name by default.
     ssl: host.tls && { secureContext: await trustedRoots(options.ca ?? host.ca) },
     enableChannelBinding: host.tls !== false,
