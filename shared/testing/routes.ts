@@ -1,0 +1,29 @@
+/** Which of a test's functions get a message. */
+import { ConfigurationError } from '../core/errors.ts';
+import type { Message } from '../message/message.ts';
+import type { LambdaFunction, Route, Target } from './functions.ts';
+
+/** Reads an option of `runUntilIdle`. `startHandlers` takes an object, so people pass one here too. */
+export function toRoutes(option: string, given: Iterable<LambdaFunction | Route>): Route[] {
+  if (Symbol.iterator in Object(given)) return [...given].map(toRoute);
+  throw new ConfigurationError(
+    `runUntilIdle expects \`${option}\` to be an array, as in { ${option}: [handler] }. For an object of functions, pass Object.values(${option})`,
+  );
+}
+
+export function toRoute(given: LambdaFunction | Route): Route {
+  return typeof given === 'function' ? { handler: given } : given;
+}
+
+export function allows(names: readonly string[] | undefined, name: string): boolean {
+  return names?.includes(name) ?? true;
+}
+
+/** Only one of the functions would run, and the other would see a duplicate. */
+export function refuseSharedName(targets: readonly Target[], { messageType }: Message): void {
+  if (new Set(targets.map(({ kind, consumer }) => `${kind} ${consumer}`)).size === new Set(targets).size)
+    return;
+  throw new ConfigurationError(
+    `Two functions receive ${messageType} under the same consumer name. Give each function its own consumer name, as in { handler, consumer: 'email' }`,
+  );
+}
