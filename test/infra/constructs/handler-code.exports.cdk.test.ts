@@ -46,9 +46,28 @@ test('a forgotten export gets the warning', () => {
   expect(warningsOf(fn)).toEqual([expect.stringContaining('It exports nothing')]);
 });
 
+test.each([
+  'export default async () => {};',
+  'export default function handler() {}',
+  'export default (event: unknown) => event;',
+  "export default inboxHandler<{ id: string }>({ messageType: 'a' }, async () => {});",
+  'const handler = async () => {};\r\nexport default handler;\r\n',
+  'const charge: Handler = sqsConsumer({}, () => {})\nexport default charge',
+  'async function main() {}\nexport default main;',
+])('a function as the default export gets the warning: %j', (code) => {
+  const entry = entryWith(code);
+  expect(warningsOf(functionOf(entry))).toEqual([expect.stringContaining('It exports default')]);
+  expect(warningsOf(functionOf(entry, 'index.default'))).toEqual([]);
+});
+
 test.each<[string, string, string, HandlerBundling?]>([
   ['CommonJS', 'entry.cjs', 'exports.handler = async () => {};'],
   ['a default export', 'entry.ts', 'export default { handler: async () => {} };'],
+  ['a default export by name', 'entry.ts', 'const handler = { handler() {} };\nexport default handler;'],
+  ['a default function with a member', 'entry.ts', 'export default function app() {}\napp.handler = app;'],
+  ['a default export of an unknown call', 'entry.ts', 'export default createApp();'],
+  ['an old export in a comment', 'entry.ts', '/*\nexport default async () => {};\n*/\nexport default app();'],
+  ['both exports', 'entry.ts', 'export const handler = async () => {};\nexport default handler;'],
   ['export * from a file', 'entry.ts', "export * from './right.ts';"],
   ['export * from a layer', 'entry.ts', "export * from 'layer';", { externalModules: ['layer'] }],
   [
