@@ -127,6 +127,13 @@ describe('local schedule and HTTP triggers', () => {
     expect(invoked).toHaveLength(count);
   });
 
+  it('a function URL joins the values of a repeated parameter with commas', async () => {
+    invoked.length = 0;
+    const http = await startHttpTrigger({ host, routes: [{ key: 'GET /orders', functionName: 'sandbox' }] });
+    await fetch(`${http.url}/orders?tag=a&one=1&tag=b`).finally(() => http.stop());
+    expect(invoked.at(-1)).toMatchObject({ queryStringParameters: { tag: 'a,b', one: '1' } });
+  });
+
   it('an HTTP request becomes the event of a function URL, an error its 502', async () => {
     invoked.length = 0;
     const http = await startHttpTrigger({ host, routes: [{ key: 'POST /orders', functionName: 'sandbox' }] });
