@@ -50,7 +50,7 @@ jobs:
           npm run --silent relaybox -- migrate --sql --engine sqlserver > relaybox.sql
           run() { docker compose exec -T sqlserver bash -c '$(ls /opt/mssql-tools*/bin/sqlcmd | tail -1) -C -b -S localhost -U sa -P Relaybox-2026 "$@"' sqlcmd "$@"; }
           run -Q 'CREATE DATABASE printed'
-          for time in first second; do run -d printed < relaybox.sql; done
+          for _ in first second; do run -d printed < relaybox.sql; done
       - name: Show the server's log
         if: failure()
         run: docker compose logs sqlserver
