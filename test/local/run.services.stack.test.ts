@@ -75,7 +75,7 @@ test('two services with a database each keep their tables and their messages apa
   await says(/orders-Reader .*got \{"name":"orders"\}/);
   await says(/billing-Reader .*got \{"name":"billing"\}/);
   expect(output.text).toMatch(
-    /# billing, in billing\n.*console --url \S+_billing_db_\w+ --schema relaybox\n/,
+    /For billing, in billing:\n.*console --url \S+_billing_db_\w+ --schema relaybox\n/,
   );
 
   // Scripts may use the name that earlier releases gave the function.
