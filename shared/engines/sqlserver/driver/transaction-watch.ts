@@ -1,4 +1,4 @@
-import type sql from 'mssql';
+import sql from 'mssql';
 import { TransactionError } from '../../../core/errors.ts';
 import { descriptorOf, guardRequests, type WatchedConnection, wasAborted } from './internals.ts';
 
@@ -26,10 +26,7 @@ export class TransactionWatch {
     this.#descriptor = descriptorOf(connection());
     watches.set(tx, this);
     // After the transaction has ended, a request would commit on its own.
-    guardRequests(tx, () => {
-      const how = this.endedInside();
-      return how === undefined ? undefined : new TransactionError(how);
-    });
+    guardRequests(tx, () => this.#refusal());
   }
 
   /** True once Relaybox has ended it, or is about to. */
@@ -57,6 +54,15 @@ export class TransactionWatch {
       open = connection?.inTransaction === true;
     });
     return () => open;
+  }
+
+  /** mssql goes on lending the connection until the server has answered the COMMIT or ROLLBACK. */
+  #refusal(): Error | undefined {
+    const how = this.endedInside();
+    if (how !== undefined) return new TransactionError(how);
+    if (!this.#over && !wasAborted(this.#tx)) return undefined;
+    // Callers know this class and code from mssql's own refusal.
+    return new sql.TransactionError('The transaction has ended.', 'ENOTBEGUN');
   }
 
   #found(): string | undefined {

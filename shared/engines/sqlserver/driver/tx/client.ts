@@ -6,7 +6,8 @@ import { BARE, type Sender } from '../../../../transaction/savepoints.ts';
 import type { TransactionScope } from '../../../../transaction/scope.ts';
 import { takeValues } from '../../../../transaction/values.ts';
 import type { SqlServerTransaction } from '../transaction.ts';
-import { batchOf, controlOf } from './control.ts';
+import { type Borrow, CalledRequests } from './called-requests.ts';
+import { batchOf, controlOf, type SqlBatch } from './control.ts';
 
 /**
  * `tx` on SQL Server: an mssql `Transaction` that can also run `tx.query('… VALUES (@p1)', [id])`.
@@ -18,11 +19,7 @@ export type SqlServerTx = SqlServerTransaction;
 export interface Lender<Connection = unknown> {
   readonly _aborted?: boolean;
   /** @param text the request's SQL, which mssql does not pass */
-  acquire(
-    request: object,
-    callback: (error: Error | null, connection?: Connection, config?: unknown) => void,
-    text?: string,
-  ): unknown;
+  acquire(request: object, callback: Borrow<Connection>, text?: string): unknown;
   release(connection: Connection): unknown;
 }
 
@@ -41,14 +38,14 @@ export function transactionClient(scope: TransactionScope<SqlServerTx>): {
   const clients: Clients<SqlServerTx> = clientsFrom(create);
 
   function create(sender: Sender): SqlServerTx {
-    function run<T>(text: string | undefined, send: () => Promise<T>): Promise<T> {
-      const { writes, sets, savepoint } = batchOf(text);
+    function run<T>({ writes, sets, savepoint }: SqlBatch, send: () => Promise<T>): Promise<T> {
       if (savepoint) return nesting.savepoint(sender, savepoint.control, savepoint.name, send) as Promise<T>;
       return nesting.run(sender, { writes: () => writes, sets: sets ? 'sticky' : undefined, send });
     }
     async function nest(control: Control, isolation?: unknown) {
       if (typeof isolation === 'number' && isolation !== sql.ISOLATION_LEVEL.READ_COMMITTED)
         throw new TransactionError('A nested transaction cannot change the isolation level');
+      client.enqueueCalled();
       await nesting.control(sender, control);
       return { rows: [] };
     }
@@ -67,8 +64,10 @@ export function transactionClient(scope: TransactionScope<SqlServerTx>): {
     const query: SqlServerTx['query'] = (text, given = []) => {
       const values = Array.isArray(given) ? takeValues(given) : given;
       const found = controlOf(text);
-      if (!found) return run(text, () => scope.use(({ tx }) => tx.query(text, values)));
-      return found.alone ? nest(found.control) : Promise.reject(controlRefused(found.control));
+      if (found) return found.alone ? nest(found.control) : Promise.reject(controlRefused(found.control));
+      const effects = batchOf(text);
+      if (effects.savepoint) client.enqueueCalled();
+      return run(effects, () => scope.use(({ tx }) => tx.query(text, values)));
     };
     const client = new ScopedTransaction(scope, run);
     return Object.assign(client, {
@@ -83,13 +82,14 @@ export function transactionClient(scope: TransactionScope<SqlServerTx>): {
   return { tx: create(BARE), nesting };
 }
 
-type Run = (text: string | undefined, send: () => Promise<void>) => Promise<void>;
+type Run = (batch: SqlBatch, send: () => Promise<void>) => Promise<void>;
 
 /** Lends the connection to one request at a time. The driver would refuse a second one instead of queueing it. */
 class ScopedTransaction extends sql.Transaction implements Lender {
   readonly #scope: TransactionScope<SqlServerTx>;
   readonly #run: Run;
   readonly #texts = new WeakMap<object, string>();
+  readonly #called = new CalledRequests();
   #lender: Lender | undefined;
   #released: (() => void) | undefined;
 
@@ -123,6 +123,7 @@ class ScopedTransaction extends sql.Transaction implements Lender {
         if (found) throw controlRefused(found.control);
         this.#texts.set(request, text);
         const result: unknown = Reflect.apply(original, request, args);
+        this.#called.add(request);
         return result instanceof Promise ? this.#scope.track(result) : result;
       };
       Object.assign(request, { [name]: guarded });
@@ -131,14 +132,31 @@ class ScopedTransaction extends sql.Transaction implements Lender {
   }
 
   acquire(...[request, callback, text = this.#texts.get(request)]: Parameters<Lender['acquire']>): this {
+    if (!this.#called.useReserved(request, callback))
+      this.#run(batchOf(text), () => this.#lend(request, callback)).catch(callback);
+    return this;
+  }
+
+  /** Call this before a savepoint opens or ends, so that it cannot overtake an earlier request. */
+  enqueueCalled(): void {
+    this.#called.reserve((request, asked) => {
+      const send = async (): Promise<void> => {
+        const borrow = await asked;
+        if (borrow) await this.#lend(request, borrow);
+      };
+      this.#run(batchOf(this.#texts.get(request)), send).catch(async (error) => (await asked)?.(error));
+    });
+  }
+
+  /** Resolves when the request has given the connection back. */
+  #lend(request: object, borrow: Borrow): Promise<void> {
     const lend = ({ tx }: { tx: unknown }) =>
       new Promise<void>((resolve, reject) => {
         this.#lender = tx as Lender;
         this.#released = resolve;
-        this.#lender.acquire(request, (error, ...lent) => (error ? reject(error) : callback(null, ...lent)));
+        this.#lender.acquire(request, (error, ...lent) => (error ? reject(error) : borrow(null, ...lent)));
       });
-    this.#run(text, () => this.#scope.use(lend)).catch(callback);
-    return this;
+    return this.#scope.use(lend);
   }
 
   release(connection: unknown): this {
