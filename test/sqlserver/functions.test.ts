@@ -9,6 +9,7 @@ import {
   inboxHandler,
   transactional,
 } from '../../shared/lambda/sqlserver/index.ts';
+import { busyProcess, pause } from '../support/busy-process.ts';
 import { engine } from '../support/engine/engine.ts';
 
 const db = await engine.createDatabase();
@@ -70,6 +71,19 @@ describe('tx on SQL Server', () => {
 });
 
 describe('a handler on SQL Server', () => {
+  it('that throws while a write is under way leaves no row, even in a busy process', async () => {
+    await store('a');
+    const { idle } = busyProcess();
+    const validate = () => pause(100).then(() => Promise.reject(new Error('Invalid order')));
+    const handler = inboxHandler({ messageType: 'order.placed', maxRetries: 0, settings }, (_, { tx }) =>
+      Promise.all([tx.query(insert('late'), []), validate()]),
+    );
+    await handler({}, context());
+    await idle();
+    expect(await db.rows('inbox', {}, { columns: ['state'] })).toEqual([{ state: 3 }]);
+    expect(await db.effects.all()).toEqual([]);
+  });
+
   it.each(['SELECT 1 AS n; ROLLBACK', 'SELECT 1 AS n; ROLLBACK; BEGIN TRANSACTION'])(
     'that undoes its transaction by %j has done nothing, and its attempt counts',
     async (text) => {

@@ -136,6 +136,26 @@ describe.each(Object.entries(requests))('%s that was not awaited', (_, write) =>
   });
 });
 
+test('a nested rollback undoes the request that was called just before it', async () => {
+  const { transaction, tx, sent } = await (await start())();
+  await tx.begin();
+  await Promise.all([tx.request().query('INSERT written'), tx.rollback()]);
+  await transaction.commit();
+  expect(await sent()).toBe('SAVE TRAN, written, ROLLBACK TRAN, commit');
+});
+
+// Vitest fails the run for an unhandled rejection.
+test('a handler that returns before its writes fails, and their rejections do not end the process', async () => {
+  const { transaction, scope, tx, sent } = await (await start())();
+  void tx.query('INSERT written', []);
+  void tx.request().query('INSERT later');
+  await pause(100);
+  const problem = await scope.finish();
+  await transaction.rollback();
+  expect(problem?.message).toContain('still running');
+  expect(await sent()).toBe('rollback');
+});
+
 test('a request that the driver refuses does not hold up a nested rollback', async () => {
   const { transaction, tx, sent } = await (await start())();
   await tx.begin();
