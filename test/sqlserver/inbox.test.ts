@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { expect, it } from 'vitest';
+import { changeUnderKeys, distinctKeys } from '../../shared/engines/sqlserver/inbox/keys.ts';
 import { sqlServerInboxStore } from '../../shared/engines/sqlserver/inbox/store.ts';
 import { sqlServerOperations } from '../../shared/engines/sqlserver/operations/operations.ts';
 import { sqlServerOutboxStore } from '../../shared/engines/sqlserver/outbox/store.ts';
@@ -39,6 +40,27 @@ onSqlServer('the inbox store', (fixture) => {
     };
     await Promise.all([handling(), handling(), feeding()]);
     expect(handled).toBe(60);
+  });
+
+  it('gives up at the first locked key, with one lock timeout', async () => {
+    const { database, names } = fixture();
+    const rows = Array.from({ length: 8 }, () =>
+      inboxRow({ messageType: 'locked', partitionKey: randomUUID() }),
+    );
+    await sqlServerInboxStore(database, names).ingest(rows);
+    const keys = distinctKeys(rows);
+    const holder = await database.begin(limits);
+    try {
+      await changeUnderKeys(database, names, keys, undefined, { within: holder.executor });
+      const change = changeUnderKeys(database, names, keys, undefined, { limits: { ...limits, lockMs: 50 } });
+      // The message would list the batch's later errors.
+      await expect(change).rejects.toMatchObject({
+        number: 1222,
+        message: expect.not.stringContaining('Then error'),
+      });
+    } finally {
+      await holder.rollback();
+    }
   });
 
   it.each(['ON', 'OFF'])(

@@ -37,6 +37,8 @@ export const NO_LOCK = 51_202;
  * - JSON, because a request takes only 2,100 parameters and most ORMs cannot bind a table.
  * - A duplicate must not raise an error, which would abort the caller's transaction under XACT_ABORT. Writers of one id
  *   therefore wait at a lock named after it. HOLDLOCK would lock a range, which in a small table blocks every producer.
+ * - A lock timeout ends only its statement. Without the RETURN, an add that throws could still insert its rows.
+ *   TRY and CATCH could add error 3998 to a deadlock, and the caller's ORM may report only the last error.
  * - FORCESEEK: a scan would wait at every uncommitted row.
  * - READCOMMITTEDLOCK sees the latest commits, even from an older SNAPSHOT transaction.
  * - NEXT VALUE FOR … OVER keeps the list's order. A column default does not.
@@ -53,7 +55,8 @@ BEGIN
   EXEC @got = sys.sp_getapplock @Resource = @name, @LockMode = 'Exclusive', @LockOwner = 'Transaction';
   IF @got = -3 THROW ${APPLICATION_LOCK_DEADLOCK}, N'Relaybox: deadlock with another transaction that adds the same id or key. Roll back and try again', 1;
   IF @got < 0 THROW ${NO_LOCK}, N'Relaybox: timed out waiting for another transaction that adds the same id or key', 1;
-  IF EXISTS (SELECT 1 FROM ${names.outbox} AS o ${writing} WHERE o.[Id] = CONVERT(UNIQUEIDENTIFIER, @id)) SET @known += @id;
+  SELECT @known = @known + @id FROM ${names.outbox} AS o ${writing} WHERE o.[Id] = CONVERT(UNIQUEIDENTIFIER, @id);
+  IF @@ERROR <> 0 RETURN;
   SET @at += 36;
 END;
 INSERT INTO ${names.outbox} ([Id], [Destination], [MessageType], [Payload], [Headers], [CorrelationId], [PartitionKey],

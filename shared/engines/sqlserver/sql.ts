@@ -65,6 +65,19 @@ END CATCH;`;
 }
 
 /**
+ * Ends a batch at its first error, and leaves the transaction to its owner. A lock timeout ends only its own statement, so
+ * the batch would go on to wait for every other lock, until the request timed out and looked like an outage.
+ */
+export function untilError(statements: string): string {
+  return `
+BEGIN TRY${statements}
+END TRY
+BEGIN CATCH
+  THROW;
+END CATCH;`;
+}
+
+/**
  * Runs `body` for each digest in a table variable's `column`, in ascending order, with the digest in `variable`. Use it
  * to take locks in order: a join promises no order, because the server may prefetch or reorder its lookups.
  */

@@ -20,7 +20,7 @@ import {
   writing,
 } from '../hints.ts';
 import type { Names } from '../names.ts';
-import { ascending, never, now } from '../sql.ts';
+import { ascending, never, now, untilError } from '../sql.ts';
 
 // Every write to a keyed row, be it an ingest, a claim, a settle or an operator's command, is one transaction that
 //   1. locks the row's key, and several keys in ascending order (`lockKeys`),
@@ -56,6 +56,7 @@ const given = `OPENJSON(@p1) WITH ([key] CHAR(64), [token] UNIQUEIDENTIFIER) AS 
 /**
  * Locks the keys in `list` in ascending order. With `create` it adds missing keys, whose entries must then carry `consumer`,
  * `source` and `partitionKey`, and `refreshKeys` fills in the head. If two sessions add one key, the second gets 2627 and retries.
+ * Send it inside `untilError` or `atomically`.
  */
 export function lockKeys(names: Names, { create = false, list = '@p1' } = {}): string {
   const add = `
@@ -197,7 +198,7 @@ async function underKeys(
   write?: Write,
   create = false,
 ): Promise<Written> {
-  await executor.query(lockKeys(names, { create }), [JSON.stringify(keys)]);
+  await executor.query(untilError(lockKeys(names, { create })), [JSON.stringify(keys)]);
   return await writeAndRefresh(executor, names, keys, write);
 }
 
@@ -226,7 +227,7 @@ async function writeAndRefresh(
   write?: Write,
 ): Promise<Written> {
   const written = await write?.(executor);
-  const { rows } = await executor.query(refreshKeys(names), [JSON.stringify(keys)]);
+  const { rows } = await executor.query(untilError(refreshKeys(names)), [JSON.stringify(keys)]);
   const due = rows.filter((row) => row['due'] === 1).map((row) => String(row['head_type']));
   return { rows: written?.rows ?? [], nextTypes: [...new Set(due)] };
 }

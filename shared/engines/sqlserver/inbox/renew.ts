@@ -8,7 +8,7 @@ import { retried } from '../driver/connection-errors.ts';
 import type { InboxDatabase } from '../driver/database.ts';
 import { writing } from '../hints.ts';
 import type { Names } from '../names.ts';
-import { idText, later } from '../sql.ts';
+import { idText, later, untilError } from '../sql.ts';
 import { distinctKeys, lockedKeys, lockKeys } from './keys.ts';
 import { fence } from './settle.ts';
 
@@ -64,12 +64,12 @@ WHERE ${fence('a.[token]')};
 UPDATE k SET [LockedUntilUtc] = i.[LockedUntilUtc]
 FROM ${rows}
 INNER LOOP JOIN ${names.keys} AS k ${writing} ON k.[KeyDigest] = i.[KeyDigest]
-WHERE ${fence('a.[token]')} AND k.[LockToken] = a.[token]`;
+WHERE ${fence('a.[token]')} AND k.[LockToken] = a.[token];`;
   const leases = JSON.stringify(messages.map(({ rowId, lockToken }) => ({ id: rowId, token: lockToken })));
   const keys = distinctKeys(messages).map(({ key }) => ({ key }));
   const write = async (executor: SqlExecutor) => {
-    await executor.query(lockKeys(names), [JSON.stringify(keys)]);
-    return (await executor.query(text, [leases, leaseMs])).rows;
+    await executor.query(untilError(lockKeys(names)), [JSON.stringify(keys)]);
+    return (await executor.query(untilError(text), [leases, leaseMs])).rows;
   };
   return retried(() => inTransaction(database, settlingLimits, write));
 }

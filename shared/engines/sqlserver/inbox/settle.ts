@@ -7,7 +7,7 @@ import type { ClaimedInboxMessage } from '../../../inbox/store/store.ts';
 import { digestOf } from '../digest.ts';
 import { besides, writing } from '../hints.ts';
 import type { Names } from '../names.ts';
-import { idText, iso, later, now } from '../sql.ts';
+import { idText, iso, later, now, untilError } from '../sql.ts';
 import { markUnderKeys, underKey } from './keys.ts';
 
 /**
@@ -74,7 +74,7 @@ FROM ${names.inbox} AS i ${writing}
 WHERE i.[Id] = CONVERT(UNIQUEIDENTIFIER, @p1) AND ${fence(token)}`;
   if (partitionKey === null)
     return (await executor.query(mark('OUTPUT 1 AS [done]'), [rowId, lockToken])).rows[0];
-  const { rows } = await executor.query(underKey(names, '@p3', token, mark(''), ifLocked), [
+  const { rows } = await executor.query(untilError(underKey(names, '@p3', token, mark(''), ifLocked)), [
     rowId,
     lockToken,
     digestOf(consumer, source, partitionKey),

@@ -7,7 +7,7 @@ import type { InboxDatabase } from '../driver/database.ts';
 import { besides, changing, writing } from '../hints.ts';
 import { changeUnderKeys, distinctKeys } from '../inbox/keys.ts';
 import type { Names } from '../names.ts';
-import { free, idsOf, idText, now } from '../sql.ts';
+import { free, idsOf, idText, now, untilError } from '../sql.ts';
 import { flag, inTransaction, noteAndError, tried, waits, withHeader } from './shared.ts';
 
 function locateInbox(names: Names): string {
@@ -79,7 +79,7 @@ export function inboxChanges(source: InboxDatabase, names: Names): InboxChanges 
     discard: (ids, note) => change(discardInbox(names), ids, note),
     replace: ({ id, copyId, payload, note }) =>
       withKeys(source, names, [id], async (executor) => {
-        const replaced = await executor.query(replaceInbox(names), [id, copyId, payload, note]);
+        const replaced = await executor.query(untilError(replaceInbox(names)), [id, copyId, payload, note]);
         return replaced.rows.length === 0
           ? replaced
           : executor.query(requeueInbox(names), [JSON.stringify([id])]);

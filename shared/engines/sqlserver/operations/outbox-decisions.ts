@@ -7,7 +7,7 @@ import { dirty, seek, writing } from '../hints.ts';
 import type { Names } from '../names.ts';
 import { fence, fenced, leaseValues } from '../outbox/fence.ts';
 import { KEY, keysIn, sameKey, unpark } from '../outbox/keys.ts';
-import { BINARY, free, idsOf, idText, never, now } from '../sql.ts';
+import { BINARY, free, idsOf, idText, never, now, untilError } from '../sql.ts';
 import {
   age,
   dueIndex,
@@ -137,7 +137,7 @@ export function underLease(
   ...more: unknown[]
 ): Promise<readonly Row[]> {
   const values = [...leaseValues(lease), JSON.stringify(list), ...more];
-  return inTransaction(source, (executor) => executor.query(text, values)).then(rowsOf);
+  return inTransaction(source, (executor) => executor.query(untilError(text), values)).then(rowsOf);
 }
 
 /** Operators' changes to outbox messages. */

@@ -12,7 +12,7 @@ import type { InboxDatabase } from '../driver/database.ts';
 import { besides, committed, dirty, filterOf, reserving, writing } from '../hints.ts';
 import { binary, type Names } from '../names.ts';
 import { fence, leaseValues } from '../outbox/fence.ts';
-import { idsOf, idText, iso, now, oneMore } from '../sql.ts';
+import { idsOf, idText, iso, now, oneMore, untilError } from '../sql.ts';
 import { withKeys } from './inbox-decisions.ts';
 import { filtersInAnyState, instant, ranges } from './list.ts';
 import { listingChanged, nextReplayHeader } from './outbox-decisions.ts';
@@ -232,7 +232,7 @@ export function replaysOf(source: InboxDatabase, names: Names): Replays {
       inTransaction(source, async (executor) => {
         await executor.query(fence(names), leaseValues(lease));
         const list = await lock(executor, 'outbox', ids, until, choose);
-        return await executor.query(replayOutbox(names), [...leaseValues(lease), list, until]);
+        return await executor.query(untilError(replayOutbox(names)), [...leaseValues(lease), list, until]);
       }).then(rowsOf),
     inbox: (ids, until, choose) =>
       withKeys(source, names, ids, async (executor) =>

@@ -70,7 +70,9 @@ describe('on SQL Server', () => {
     for (const name of ['mark keyed or skip', 'mark ended or skip', 'mark a batch or skip']) {
       const skipping = sent.filter(({ by, text }) => by === name && text.includes('READPAST'));
       expect(skipping, name).toHaveLength(1);
-      expect(skipping[0]?.text, name).toMatch(/^\s*SET TRANSACTION ISOLATION LEVEL READ COMMITTED;.*@p1/s);
+      expect(skipping[0]?.text, name).toMatch(
+        /^\s*(?:BEGIN TRY\s)?SET TRANSACTION ISOLATION LEVEL READ COMMITTED;.*@p1/s,
+      );
     }
   });
 

@@ -161,7 +161,7 @@ describe('locks of the outbox on SQL Server', () => {
       expect(text).not.toMatch(/HOLDLOCK|SERIALIZABLE|TRY|CATCH/);
       expect(text).toContain("@LockOwner = 'Transaction'");
       // A scan would wait at rows that other producers haven't committed.
-      expect(text).toMatch(/EXISTS \(SELECT 1 FROM [^\n]*FORCESEEK\)/);
+      expect(text).toMatch(/SELECT @known = [^\n]*FORCESEEK\)/);
     }
   });
 });
