@@ -6,6 +6,7 @@ import type { Login } from '../../common/credentials.ts';
 import { trustedRoots, warnOfNoTls, warnOfWeakTls } from '../../common/tls.ts';
 import { Connection } from './connection.ts';
 import { projectUnknown, settingRefused } from './connection-errors.ts';
+import { DURABLE } from './durable.ts';
 import { embeddedServers } from './embedded-servers.ts';
 import { timeoutMs, WATCH_SOCKET } from './given-up.ts';
 import { announcedProcessId, listen } from './internals.ts';
@@ -19,6 +20,7 @@ const RESET = 'SET SESSION AUTHORIZATION DEFAULT; RESET ROLE; RESET ALL';
 const ABOUT_SESSION = `SELECT pg_catalog.pg_backend_pid() AS pid, pg_catalog.current_setting('search_path') AS path,
   pg_catalog.current_setting('default_transaction_isolation') AS level,
   pg_catalog.current_setting('statement_timeout') AS statement_timeout,
+  pg_catalog.current_setting('synchronous_commit') AS synchronous_commit,
   pg_catalog.current_setting('idle_session_timeout', true) AS idle_timeout`;
 
 interface Session {
@@ -26,6 +28,7 @@ interface Session {
   readonly path: string;
   readonly level: string;
   readonly statement_timeout: string;
+  readonly synchronous_commit: string;
   /** Null if the server has no such setting. */
   readonly idle_timeout: string | null;
 }
@@ -96,11 +99,13 @@ async function setUpSession(connection: Connection, host: ResolvedHost, options:
   connection.avoidsPortals = proxy;
   connection.catalogShadowed = /,\s*"?pg_catalog/i.test(session.path);
   connection.statementTimeoutMs = timeoutMs(session.statement_timeout);
+  connection.commitsEarly = session.synchronous_commit === 'off';
   // A pooler gives itself away by announcing a made-up process id at login.
   connection.direct = !proxy && announcedProcessId(connection.client) === session.pid;
   if (!connection.direct) return;
   const settings = connection.sessionSettings;
   if (session.level !== 'read committed') settings.push(READ_COMMITTED);
+  if (connection.commitsEarly) settings.push(`SET ${DURABLE}`);
   if (connection.canWatchSocket) settings.push(`SET ${WATCH_SOCKET}`);
   // A frozen function runs no timers, so only the server can close its connections.
   if (idleSeconds) settings.push(`SET idle_session_timeout = ${Math.ceil(idleSeconds * 1000)}`);

@@ -9,6 +9,7 @@ import { ConfigurationError, DatabaseUnavailable } from '../../../core/errors.ts
 import { within } from '../../../core/time-limit.ts';
 import type { Connection } from './connection.ts';
 import { failedInFunction, sqlState } from './connection-errors.ts';
+import { durableInTransaction } from './durable.ts';
 import { limitOnServer } from './given-up.ts';
 import { inTextFormat, type Pipeline, parseArray, pipelined } from './internals.ts';
 import { BEGIN, CATALOG_ONLY, GUEST, PLANNED_ONCE, SHIELDED } from './settings.ts';
@@ -66,7 +67,8 @@ export async function runShielded(
   const { set, reset } = connection.direct ? shields.direct : shields.pooled;
   const commit = autocommit && !connection.direct;
   const limit = autocommit ? limitOnServer(connection, ms) : [];
-  const before = [...(commit ? [{ text: BEGIN }] : []), ...limit, ...set, ...(statement.before ?? [])];
+  const begin = commit ? [BEGIN, ...durableInTransaction(connection)].map((text) => ({ text })) : [];
+  const before = [...begin, ...limit, ...set, ...(statement.before ?? [])];
   const onceBound = statement.writes && !connection.avoidsPortals ? reset : undefined;
   try {
     return await submit(connection, ms, statement, { before, onceBound, commit }, name);

@@ -3,6 +3,7 @@ import type { Rows } from '../../../operations/port.ts';
 import { rowsOf } from '../../../operations/rows.ts';
 import { borrow } from '../driver/connection.ts';
 import type { Database, DatabaseResult } from '../driver/database.ts';
+import { durableInTransaction } from '../driver/durable.ts';
 import { execute, shielded } from '../driver/execute.ts';
 import { run, runShielded } from '../driver/query.ts';
 import { BEGIN, setLocal } from '../driver/settings.ts';
@@ -100,7 +101,7 @@ async function inTransaction<T>(
   const connection = await borrow(source);
   const control = (text: string) => run(connection, ANSWER_MS, { text });
   try {
-    await control(begin);
+    await control([begin, ...durableInTransaction(connection)].join('; '));
     const answer = await work((statement) => runShielded(connection, ANSWER_MS, statement));
     await control('COMMIT');
     connection.release();
