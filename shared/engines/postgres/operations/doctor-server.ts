@@ -11,15 +11,18 @@ import type { Rows } from '../../../operations/port.ts';
 import type { Row } from '../../../operations/rows.ts';
 import { tablesOf } from '../../common/grants.ts';
 import { statement } from '../driver/statement.ts';
+import { durabilitySql, ofDurability } from './doctor-durability.ts';
 import type { StatementRunner } from './runner.ts';
 
 /** The doctor's checks of the server and of the connection to it. */
 export function serverChecks({ query }: StatementRunner): readonly Check[] {
   const each = (sql: string, find: (row: Row) => Iterable<Found>) => async () =>
     (await query({ text: sql })).flatMap((row) => [...find(row)]);
+  const readOnly = each(readOnlySql, ofReadOnly);
+  const durability = each(durabilitySql, ofDurability);
   return [
     { check: 'connection', look: each(connectionSql, ofConnection) },
-    { check: 'database', look: each(readOnlySql, ofReadOnly) },
+    { check: 'database', look: async () => [...(await readOnly()), ...(await durability())] },
     { check: 'old-transaction', look: each(oldSnapshotsSql, ofOldSnapshots) },
     { check: 'search-path', look: each(searchPathSql, ofSearchPath) },
     {

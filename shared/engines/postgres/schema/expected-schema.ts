@@ -22,6 +22,8 @@ export interface Expected {
   /** The statements that create it. */
   readonly statements: string[];
   readonly columns: Map<string, ExpectedColumn>;
+  /** A table's storage parameters, such as `fillfactor`, with their values. */
+  readonly storage: Map<string, string>;
   /** A table's primary key. */
   key?: string;
   /** An index's table, and everything after that in its definition. */
@@ -51,6 +53,7 @@ export function expectedSchema(names: Names, legacyIdentity: boolean): Expected[
       name,
       statements: [],
       columns: new Map(),
+      storage: new Map(),
       ...(table !== undefined && { index: { table, unique: unique !== undefined, body } }),
     };
     all.set(name, expected);
@@ -66,6 +69,9 @@ function readTable(table: Expected, body: string): void {
     const notNull = /NOT NULL|PRIMARY KEY/.test(rest);
     table.columns.set(name, { definition, type, notNull, default: /DEFAULT (.*)/.exec(rest)?.[1] });
   }
+  const storage = /\b(?:WITH|SET) \((.*)\)$/.exec(body)?.[1] ?? '';
+  for (const [, name = '', value = ''] of storage.matchAll(/(\w+) = ([\w.]+)/g))
+    table.storage.set(name, value);
   const key = /PRIMARY KEY \((.*?)\)/.exec(body)?.[1];
   if (key !== undefined) table.key = key;
   const [, name = '', value] = /ALTER COLUMN (\w+) SET DEFAULT\s+(.*)/s.exec(body) ?? [];

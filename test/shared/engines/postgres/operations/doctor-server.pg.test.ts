@@ -6,6 +6,7 @@ import {
 } from '../../../../../shared/engines/postgres/operations/operations.ts';
 import { postgresOutboxStore } from '../../../../../shared/engines/postgres/outbox/store.ts';
 import { doctor } from '../../../../../shared/operations/doctor.ts';
+import type { Found } from '../../../../../shared/operations/findings.ts';
 import type { Finding } from '../../../../../shared/operations/responses.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
 
@@ -28,7 +29,7 @@ it('finds nothing wrong with a healthy installation', async () => {
   const { worst, findings } = await doctor(operations);
   expect(findings.filter(({ severity }) => severity !== 'ok')).toEqual([]);
   expect(worst).toBe('ok');
-  expect(findings.map(({ check }) => check).sort()).toEqual([
+  expect([...new Set(findings.map(({ check }) => check))].sort()).toEqual([
     'alike-failures',
     'archive',
     'collation',
@@ -115,7 +116,7 @@ it('names a read-only database, and does not take a read-only login for one', as
       source.end(),
     );
     return answer.findings
-      .filter(({ todo }) => todo !== '')
+      .filter(({ what, todo }) => todo !== '' && !/^(?:fsync|synchronous_commit)/.test(what))
       .map(({ check, severity }) => `${check} ${severity}`);
   }
   try {
@@ -126,4 +127,58 @@ it('names a read-only database, and does not take a read-only login for one', as
     await admin.query(`ALTER ${login} RESET ${setting}; ALTER DATABASE "${name}" RESET ${setting}`);
     admin.release();
   }
+});
+
+/** What one check says about a subject, on a new connection. */
+async function foundBy(name: string, subject: string): Promise<Found[]> {
+  const source = connect({ url });
+  const { checks } = postgresOperations({ source, leases }).operations;
+  const found = await checks
+    .find(({ check }) => check === name)
+    ?.look()
+    .finally(() => source.end());
+  return (found ?? []).filter(({ what }) => what.includes(subject));
+}
+
+const note = (words: string) => ({ severity: 'ok', what: expect.stringContaining(words) });
+
+it.each(['fsync', 'synchronous_commit'])('has a note if the server has %s off', async (setting) => {
+  const { rows } = await pool.query(`SHOW ${setting}`);
+  expect(await foundBy('database', setting)).toMatchObject(
+    rows[0][setting] === 'off' ? [note('is off')] : [],
+  );
+});
+
+it('has a note if the database or another login has synchronous_commit off', async () => {
+  const place = `DATABASE ${new URL(url).pathname.slice(1)}`;
+  const login = `early_${process.pid}`;
+  async function after(target: string, value: string): Promise<Found[]> {
+    await pool.query(`ALTER ${target} SET synchronous_commit = '${value}'`);
+    return await foundBy('database', 'synchronous_commit');
+  }
+  await pool.query(`CREATE ROLE ${login} LOGIN`);
+  try {
+    expect(await after(place, 'FALSE')).toMatchObject([note('off by default')]);
+    expect(await after(place, 'remote_apply')).toEqual([]);
+    expect(await after(`ROLE ${login}`, 'off')).toMatchObject([note(`off for ${login}`)]);
+    expect(await after(`ROLE ${login} IN ${place}`, 'local')).toEqual([]);
+  } finally {
+    await pool.query(`DROP ROLE ${login}; ALTER ${place} RESET synchronous_commit`);
+  }
+});
+
+it("has a note on lost storage settings, whose advice restores them and keeps a DBA's own", async () => {
+  const stored = `SELECT relname, unnest(reloptions) FROM pg_class WHERE relname ~ '^(outbox|inbox|relaybox)_' ORDER BY 1, 2`;
+  await pool.query('ALTER TABLE inbox_messages SET (fillfactor = 70)');
+  expect(await foundBy('vacuum', 'storage')).toEqual([]);
+  const { rows: before } = await pool.query(stored);
+  for (const { relname, unnest: setting } of before) {
+    if (setting !== 'fillfactor=70')
+      await pool.query(`ALTER TABLE ${relname} RESET (${setting.split('=')[0]})`);
+  }
+
+  const notes = await foundBy('vacuum', 'storage');
+  expect(notes).toMatchObject(Array(8).fill(note('autovacuum_vacuum_scale_factor')));
+  for (const { todo } of notes) await pool.query(todo.replace('Run ', ''));
+  expect((await pool.query(stored)).rows).toEqual(before);
 });
