@@ -36,6 +36,12 @@ const SPELLINGS: Readonly<Record<string, readonly string[]>> = {
   all: [],
 };
 
+/** In PL/pgSQL, a command follows a semicolon or one of these words. Any other `SET` is a clause, as in UPDATE. */
+const BEFORE_COMMAND: readonly string[] = ['begin', 'then', 'else', 'loop'];
+
+/** A `SET` with one of these words ends with the transaction. */
+const FOR_TRANSACTION: readonly string[] = ['local', 'transaction', 'constraints'];
+
 /** What a computed name may be. Other built-in settings are left out, because some are secret from most logins. */
 const PLAUSIBLE = /^(?:role|search_path|timezone|row_security|\w+_timeout|[a-z_]\w*(?:\.[a-z_]\w*)+)$/;
 
@@ -59,6 +65,32 @@ export function settingChanges(text: string, values: readonly unknown[] = []): S
     hiddenLasting: changes.some(({ call, local }) => call && local !== true),
     unnamed: changes.some(({ name, local }) => name === undefined && local !== false) && guesses.length === 0,
   };
+}
+
+/**
+ * True if a DO block in this text may run a `SET` for the session, which the server's reply does not show. It is no
+ * part of `settingChanges`, for which parallel nested transactions can be refused.
+ */
+export function setsSessionInBlock(text: string): boolean {
+  if (!/\bdo\b(?!\s+(?:update|nothing)\b)/i.test(text)) return false;
+  const blocks = statementsOf(text).filter(([first]) => wordOf(first) === 'do');
+  return blocks.flat().some(setsSessionInString);
+}
+
+function setsSessionInString(token: Token | undefined): boolean {
+  return token?.kind === 'string' && statementsOf(token.text).some(setsSession);
+}
+
+function setsSession(statement: readonly Token[]): boolean {
+  return statement.some((token, at) => {
+    // Only the first string starts the command. A later one may be the rest of an UPDATE.
+    if (wordOf(token) === 'execute')
+      return setsSessionInString(statement.slice(at).find(({ kind }) => kind === 'string'));
+    const startsCommand = at === 0 || BEFORE_COMMAND.includes(wordOf(statement[at - 1]));
+    if (wordOf(token) !== 'set' || !startsCommand) return false;
+    // In `SET local.x`, the word is part of the name.
+    return !FOR_TRANSACTION.includes(wordOf(statement[at + 1])) || statement[at + 2]?.text === '.';
+  });
 }
 
 /** The settings that the source of a function may change until the transaction ends. */

@@ -131,6 +131,7 @@ describe.each(entries(db.url))('the transaction of $name', ({ run }) => {
     ["SELECT set_config('app.a', ', true)', false), set_config('app.b', '', true)", true],
     ["SET LOCAL app.a = 'a'; SET app.b = 'b'", true],
     ["SET local.tenant = 'a'", true],
+    ["DO $$ BEGIN SET LOCAL app.a = 'a'; UPDATE orders SET id = id; END $$", false],
   ])('after %s, resets the session: %s', async (text, reset, values) => {
     const query = vi.spyOn(pg.Client.prototype, 'query');
     expect(await run(({ tx }) => tx.query(text, values))).toBe(true);

@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest';
+import { setsSessionInBlock } from '../../../../../../shared/engines/postgres/driver/tx/setting-changes.ts';
+
+test.each([
+  'DO $$ BEGIN SET search_path = acme; END $$',
+  "SELECT 1; do language plpgsql 'begin perform 1; set session app.a to ''a''; end'",
+  'DO $$ BEGIN IF true THEN /* tenant */ SET local.a = 1; END IF; END $$',
+  'DO $$ BEGIN IF false THEN NULL; ELSE SET ROLE acme; END IF; END $$',
+  "DO $$ BEGIN LOOP SET TIME ZONE 'UTC'; EXIT; END LOOP; END $$",
+  "DO $$ BEGIN EXECUTE 'SET ' || setting || ' = 1'; END $$",
+])('%s may change the session', (text) => {
+  expect(setsSessionInBlock(text)).toBe(true);
+});
+
+// A needless reset would cost a round trip, and pin an RDS Proxy.
+test.each([
+  'DO $$ BEGIN SET LOCAL app.a = 1; SET CONSTRAINTS ALL DEFERRED; SET TRANSACTION READ ONLY; END $$',
+  "DO $$ BEGIN UPDATE users SET role = 'a'; ALTER TABLE users SET SCHEMA old; END $$",
+  "DO $$ BEGIN EXECUTE format('SET LOCAL %s = 1', setting); END $$",
+  "DO $$ BEGIN EXECUTE 'UPDATE ' || name || ' SET a = 1'; END $$",
+  "DO $$ BEGIN INSERT INTO notes VALUES ('Set up'); RAISE NOTICE 'set a to 1'; END $$",
+  'DO $$ BEGIN /* SET app.a = 1; */ END $$',
+  "INSERT INTO notes VALUES ('DO $$ BEGIN SET a = 1; END $$') ON CONFLICT (id) DO UPDATE SET a = 1",
+])('%s does not', (text) => {
+  expect(setsSessionInBlock(text)).toBe(false);
+});
