@@ -8,7 +8,7 @@ import { ConfigurationError } from '../../../core/errors.ts';
 
 interface Client {
   readonly constructor: { readonly Query: QueryClass };
-  readonly connection: pg.Connection;
+  readonly connection: pg.Connection & { readonly parsedStatements?: Record<string, string> };
   readonly processID: number | null;
   readonly readyForQuery?: boolean;
   binary?: unknown;
@@ -87,6 +87,17 @@ export function announcedProcessId(client: pg.ClientBase): number | null {
 /** True if this is a `pg` client that is not waiting for an answer. */
 export function isIdle(client: object): boolean {
   return inside(client).readyForQuery === true;
+}
+
+/**
+ * Makes `pg` prepare a named statement again. Send a statement right after this: the server stops its idle timer at any
+ * message, and restarts it only once it has answered a statement.
+ */
+export function forgetStatement(client: pg.ClientBase, name: string): void {
+  const { connection } = inside(client);
+  if (connection.parsedStatements?.[name] === undefined) return;
+  connection.close({ type: 'S', name }, true);
+  delete connection.parsedStatements[name];
 }
 
 /** Makes a cursor parse its rows with `types`, unless it has parsers of its own. Otherwise it would take its client's. */
