@@ -45,10 +45,9 @@ export function refuseDrift([first]: readonly Drift[]): void {
 export function canonical(expression: string): string {
   let text = `(${expression})`
     .toLowerCase()
-    .replace(
-      /::(?:character varying|timestamp with time zone|double precision|\w+)|pg_catalog\.|["'[\]]/g,
-      '',
-    )
+    // Settings decide whether PostgreSQL quotes every name, even in a cast, and whether it doubles a backslash.
+    .replace(/["\\]/g, '')
+    .replace(/::(?:character varying|timestamp with time zone|double precision|\w+)|pg_catalog\.|['[\]]/g, '')
     .replaceAll('else null', '')
     .replaceAll('= any (array', 'in (');
   for (let before = ''; text !== before; ) {

@@ -31,7 +31,9 @@ export interface Statement extends Traits {
 /** The placeholders of named parameters. A fragment of SQL says with this type which ones it needs. */
 export type Placeholders<Name extends string> = Readonly<Record<Name, string>>;
 
-interface Declaration<Name extends string, Variant extends unknown[]> extends Traits {
+interface Declaration<Name extends string, Variant extends unknown[]>
+  extends Traits,
+    Pick<Statement, 'before'> {
   /** The text must use each of them. */
   readonly parameters: readonly Name[];
   /** Called once for each set of tables and each variant. A variant chooses between texts, and is never a value. */
@@ -53,6 +55,7 @@ export function statement<const Name extends string, Variant extends (string | b
   parameters,
   prepared = false,
   writes = false,
+  before,
   sql,
 }: Declaration<Name, Variant>) {
   const $ = Object.fromEntries(parameters.map((name, at) => [name, `$${at + 1}`])) as Placeholders<Name>;
@@ -64,7 +67,13 @@ export function statement<const Name extends string, Variant extends (string | b
       texts[key] = sql(names, $, ...variant);
       rendered.set(names, texts);
     }
-    return { text: texts[key], values: parameters.map((name) => values[name] ?? null), prepared, writes };
+    return {
+      text: texts[key],
+      values: parameters.map((name) => values[name] ?? null),
+      prepared,
+      writes,
+      ...(before && { before }),
+    };
   };
 }
 

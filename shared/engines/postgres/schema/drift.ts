@@ -34,7 +34,8 @@ interface Actual {
   readonly body: string | null;
 }
 
-const bodyOf = (index: string) => `substring(pg_get_indexdef(${index}) FROM ' USING btree (.*)')`;
+/** With `quote_all_identifiers`, the catalog also quotes methods, types and functions. */
+const bodyOf = (index: string) => `substring(pg_get_indexdef(${index}) FROM ' USING "?btree"? (.*)')`;
 
 const catalogSql = `
 WITH ours AS (SELECT name, to_regclass(name)::oid AS oid FROM unnest($1::text[]) AS name)
@@ -184,6 +185,7 @@ function* columnDrift(
 /** True for the same type, or a wider kind of text. */
 function holds(catalogType: string, expected: string): boolean {
   const actual = catalogType
+    .replaceAll('"', '')
     .replace('character varying', 'varchar')
     .replace('timestamp with time zone', 'timestamptz');
   const width = (type: string) =>

@@ -75,7 +75,7 @@ async function compare(
   const columns = existing.columns ?? {};
   const required = new Set([...needed.columns, ...(await cannotBeAdded(database, existing, expected))]);
   const problems = Object.entries(types)
-    .filter(([column, type]) => column in columns && columns[column] !== type)
+    .filter(([column, type]) => column in columns && columns[column]?.replaceAll('"', '') !== type)
     .map(([column, type]) => `its column ${column} is not a ${type}`);
   return { name, setting, missing: [...required].filter((column) => !(column in columns)), problems };
 }

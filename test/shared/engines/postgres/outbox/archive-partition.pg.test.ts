@@ -7,7 +7,9 @@ import { doctor } from '../../../../../shared/operations/doctor.ts';
 import { outboxRow } from '../../../../../shared/store-suite/outbox/harness.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
 
-const { pool, tables, url, drop } = await createMigratedDatabase();
+// With these, the catalog quotes the partition key, and prints the bounds in a zone that the server cannot read.
+const printing = { quote_all_identifiers: 'on', datestyle: 'SQL, DMY', timezone: 'Asia/Jakarta' };
+const { pool, tables, url, drop } = await createMigratedDatabase(printing);
 const database = connect({ url });
 const store = postgresOutboxStore(database, tables);
 const { operations } = postgresOperations({ source: database, leases: store });
