@@ -8,6 +8,7 @@
 import { clampMs, timeLimit } from '../../../core/time-limit.ts';
 import type { Connection } from './connection.ts';
 import type { Companion } from './internals.ts';
+import { roundedUp } from './rounding.ts';
 
 /** A busy session then looks at its socket every second. A server on Windows refuses this, as does version 14 on macOS. */
 export const WATCH_SOCKET = 'client_connection_check_interval = 1000';
@@ -35,7 +36,7 @@ export function watchInTransaction({ direct, canWatchSocket }: Connection): stri
 export function limitOnServer(connection: Connection, ms: number): Companion[] {
   const { direct, canWatchSocket, statementTimeoutMs } = connection;
   if ((direct && canWatchSocket) || statementTimeoutMs === undefined) return [];
-  const limit = clampMs(Math.min(timeLimit(ms) + MARGIN_MS, statementTimeoutMs));
+  const limit = clampMs(Math.min(roundedUp(timeLimit(ms) + MARGIN_MS), statementTimeoutMs));
   if (!direct) return [{ text: `SET LOCAL statement_timeout = ${limit}` }];
   // A direct session prepares its companions, so this text must not vary.
   return [{ text: "SELECT pg_catalog.set_config('statement_timeout', $1, true)", values: [String(limit)] }];

@@ -1,9 +1,11 @@
 import type pg from 'pg';
 import { inboxStore } from '../../../inbox/store/on-engine.ts';
 import type { FullInboxStore } from '../../../inbox/store/store.ts';
+import type { TransactionLimits } from '../../../transaction/transaction.ts';
 import { sqlState } from '../driver/connection-errors.ts';
 import type { InboxDatabase } from '../driver/database.ts';
 import { shielded } from '../driver/execute.ts';
+import { roundedUp } from '../driver/rounding.ts';
 import { type Names, namesOf, type PostgresTables } from '../names.ts';
 import { legacyIndexesSql } from '../schema/check.ts';
 import { addRows } from './add.ts';
@@ -44,7 +46,7 @@ export function postgresInboxStore(
     add: ({ executor }, rows, options) => addRows(executor, names, rows, options),
     findRows: (lookup) => findRows(database, names, lookup),
 
-    begin: (limits) => database.begin(limits),
+    begin: (limits) => database.begin(neverEarly(limits)),
     noteClaim: (lane) => noteClaim(database, names, lane),
     applyKeyPolicy: (request, limit) => applyKeyPolicy(database, names, request, limit),
     markUnavailable: (lane, outage) => markUnavailable(database, names, lane, outage),
@@ -69,4 +71,12 @@ export function postgresInboxStore(
     ...surveyStatements(database, names),
     ...receipts(names),
   });
+}
+
+/**
+ * The driver would round these limits down. A statement could then time out before its handler is asked to stop, which
+ * counts as the handler's own error, and uses up an attempt. The attempt's timer still ends it in time.
+ */
+function neverEarly(limits: TransactionLimits): TransactionLimits {
+  return { ...limits, lockMs: roundedUp(limits.lockMs), statementMs: roundedUp(limits.statementMs) };
 }

@@ -173,7 +173,7 @@ test.each([0, -5])(
     const database = open({ max: 1 });
     const transaction = await database.begin({ idleMs: 12_344.2, lockMs, statementMs: 20_000 });
     const show = async (name: string) => (await transaction.tx.query(`SHOW ${name}`)).rows[0][name];
-    expect(await show('idle_in_transaction_session_timeout')).toBe('12345ms');
+    expect(await show('idle_in_transaction_session_timeout')).toBe('12500ms');
     expect(await show('statement_timeout')).toBe('20s');
     // Zero would switch it off.
     expect(await show('lock_timeout')).toBe('1ms');
