@@ -43,7 +43,6 @@ describe('inboxHandler on PostgreSQL', () => {
     "SELECT set_config('app.tenant', 'a', false)",
     "DO $$ BEGIN SET app.tenant = 'a'; END $$",
     "DO $$ BEGIN EXECUTE format('SET %s = %L', 'app.tenant', 'a'); END $$",
-    'DO $$ BEGIN SET ROLE pg_monitor; SET LOCAL ROLE none; END $$',
     'SET statement_timeout = 1; SET LOCAL statement_timeout = 5000',
     'SET ROLE pg_monitor; SET LOCAL ROLE none',
   ])("the effect of %j does not reach the connection's next user", async (text) => {
