@@ -1,5 +1,5 @@
 import pg from 'pg';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { closeConnections, type HandlerContext } from '../../../shared/lambda/postgres/index.ts';
 import { pause } from '../../support/busy-process.ts';
 import { entries } from '../../support/entries.ts';
@@ -42,5 +42,14 @@ describe.each(entries(db.url))('a failed attempt of $name', ({ run }) => {
 
   test.each(Object.entries(writes))('leaves nothing of %s', async (_, write) => {
     expect(await leftBy(write)).toEqual([]);
+  });
+
+  test('sends no more of an add that has to switch roles', async () => {
+    const query = vi.spyOn(pg.Client.prototype, 'query');
+    onTestFinished(() => query.mockRestore());
+    expect(await leftBy(({ outbox }) => outbox.add(message), 'SET LOCAL ROLE pg_monitor')).toEqual([]);
+    const texts = query.mock.calls.map(([first]) => String(Object(first).text));
+    const late = texts.includes('ROLLBACK') ? texts.slice(texts.indexOf('ROLLBACK')) : [];
+    expect(late.filter((text) => text.startsWith('SET LOCAL role'))).toEqual([]);
   });
 });
