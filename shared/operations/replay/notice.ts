@@ -3,6 +3,7 @@ import { plural } from '../format.ts';
 import type { Operations } from '../port.ts';
 import { demand } from '../requests.ts';
 import type { Box, Changed, Count, ReplayNotice } from '../responses.ts';
+import type { Page } from './pages.ts';
 import type { ReplayQuery } from './port.ts';
 import { reachWarnings } from './reach.ts';
 
@@ -30,13 +31,13 @@ const NOTHING: Readonly<Record<Box, string>> = {
 /** What an operator must know before a replay. `changed` is its first page. */
 export async function noticeOf(
   store: Operations,
-  queries: readonly ReplayQuery[],
+  page: Page,
   changed: readonly Changed[],
 ): Promise<ReplayNotice> {
   const [warnings, keysWithLater] = [[] as string[], { count: 0, more: false }];
   let messages = 0;
   let keyed = false;
-  for (const query of queries) {
+  for (const query of page.queries) {
     const found = await survey(store, query);
     messages += found.messages;
     keyed ||= found.keyed;
@@ -46,9 +47,10 @@ export async function noticeOf(
     else if (!query.ids) warnings.push(await whyNothing(store, query));
   }
   if (messages > 0) warnings.push(laterText(keysWithLater));
-  for (const query of queries) warnings.push(...(await reachWarnings(store, query)));
+  for (const query of page.queries) warnings.push(...(await reachWarnings(store, query)));
   const unserved = new Set(changed.flatMap(({ heldUp }) => heldUp ?? []));
-  return { messages, keysWithLater, warnings: [...(keyed ? [PAUSE_FIRST] : []), ...warnings, ...unserved] };
+  if (keyed && !page.isPaused()) warnings.unshift(PAUSE_FIRST);
+  return { messages, keysWithLater, warnings: [...warnings, ...unserved] };
 }
 
 async function survey({ replays }: Operations, query: ReplayQuery) {

@@ -13,12 +13,12 @@ import { fromText } from '../../core/input.ts';
 import { laneOf, queryOf } from '../list.ts';
 import type { Deployment, Operations } from '../port.ts';
 import { demand, type RequestOf, replayIds } from '../requests.ts';
-import type { Box, LaneName } from '../responses.ts';
+import type { Box } from '../responses.ts';
 import type { Row } from '../rows.ts';
 import { isFiltered } from '../selection/filters.ts';
 import { isScoped } from '../selection/scope.ts';
+import { type LaneFacts, laneFactsOf } from './lanes.ts';
 import type { Position, ReplayQuery } from './port.ts';
-import { unservedAmong } from './unserved.ts';
 
 /** A selected message. */
 export interface Candidate extends Position {
@@ -42,6 +42,8 @@ export interface Page {
   readonly candidates: readonly Candidate[];
   /** A warning, if no worker serves the lane of this candidate. */
   unserved(candidate: Candidate): string | undefined;
+  /** On the first page: true if pauses already hold back the new messages of every selected key. */
+  isPaused(): boolean;
   /** The previous page's last key, if one of its messages could not be replayed. */
   readonly stopped: readonly string[];
   /** On the first page: the given ids that neither box has. */
@@ -54,7 +56,7 @@ interface Ahead {
   readonly candidates: readonly Candidate[];
   /** The selection ends with these. */
   readonly complete: boolean;
-  readonly unserved: (lane: LaneName) => string | undefined;
+  readonly lanes: LaneFacts;
 }
 
 const kept = new WeakMap<Operations, Ahead & { readonly cursor: string }>();
@@ -105,7 +107,8 @@ export async function pageOf(
     queries,
     extents,
     candidates,
-    unserved: ({ box, row }) => ahead.unserved(laneOf(box, row)),
+    unserved: ({ box, row }) => ahead.lanes.unserved(laneOf(box, row)),
+    isPaused: () => isPaused(ahead, request.destination),
     stopped: cursor?.stopped ? [cursor.key] : [],
     missing: request.ids && !cursor ? without(request.ids, ahead.candidates) : [],
     close(stopped) {
@@ -125,6 +128,14 @@ export async function pageOf(
       return next;
     },
   };
+}
+
+/** This is never certain in the inbox, where a key's next message may have a type that is not paused. */
+function isPaused({ candidates, complete, lanes }: Ahead, destination: string | undefined): boolean {
+  const hasEveryLane = complete || destination !== undefined;
+  return (
+    hasEveryLane && candidates.every(({ box, row }) => box === 'outbox' && lanes.isPaused(laneOf(box, row)))
+  );
 }
 
 export function candidateOf(box: Box, row: Row): Candidate {
@@ -181,7 +192,7 @@ async function read(
     complete = rows.length <= replayIds;
   }
   const lanes = candidates.map(({ box, row }) => laneOf(box, row));
-  return { candidates, complete, unserved: await unservedAmong(store, lanes, deployment) };
+  return { candidates, complete, lanes: await laneFactsOf(store, lanes, deployment) };
 }
 
 function decode(cursor: string, selection: string): Cursor {

@@ -43,7 +43,7 @@ export async function replay(
     }
   }
   const next = page.close(stopped);
-  const opening = dryRun && after === undefined && { notice: await noticeOf(store, page.queries, changed) };
+  const opening = dryRun && after === undefined && { notice: await noticeOf(store, page, changed) };
   const closing = !dryRun && next === null && { notice: await closingNotice(store, page) };
   const outcomes = { changed: inOrderOf(ids, changed), refused: inOrderOf(ids, refused) };
   return { dryRun, ...outcomes, next, since, until, ...opening, ...closing };

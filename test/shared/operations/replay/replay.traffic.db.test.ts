@@ -77,3 +77,29 @@ describe.for(['inbox', 'outbox'] as const)('a replay under live traffic in the %
     expect(notice).toMatchObject({ keysWithLater: { count: 0, more: false }, warnings: [] });
   });
 });
+
+describe('the advice to pause', () => {
+  async function isGiven(request: object): Promise<boolean> {
+    const { notice } = await ask({ command: 'replay', ...signed, ...request, dryRun: true });
+    return String(notice?.warnings).includes('pause the lanes first');
+  }
+
+  it('is left out if every selected destination is paused', async () => {
+    const { processed, lane } = replayingOn(db, 'outbox');
+    const ids = await processed(['a0']);
+    const others = await processed(['b0'], () => ({ destination: 'mail' }));
+    await ask({ command: 'pause', ...lane, ...signed });
+
+    expect(await isGiven({ ...lane, all: true })).toBe(false);
+    expect(await isGiven({ ids })).toBe(false);
+    expect(await isGiven({ ids: [...ids, ...others], limit: 1 })).toBe(true);
+  });
+
+  it('stays for a paused type, because its keys can have other types', async () => {
+    const { processed, lane } = replayingOn(db, 'inbox');
+    await processed(['a0']);
+    await ask({ command: 'pause', ...lane, ...signed });
+
+    expect(await isGiven({ ...lane, all: true })).toBe(true);
+  });
+});

@@ -10,18 +10,28 @@ import { statusOf } from '../status.ts';
  */
 const MAX_LANES = 500;
 
-/** Returns a function that gives a warning for each of these lanes that no worker serves any more. */
-export async function unservedAmong(
+/** What a replay needs to know about the lanes of its messages. */
+export interface LaneFacts {
+  /** A warning, if no worker serves the lane any more. */
+  unserved(lane: LaneName): string | undefined;
+  isPaused(lane: LaneName): boolean;
+}
+
+export async function laneFactsOf(
   store: Operations,
   lanes: readonly LaneName[],
   deployment: Deployment,
-): Promise<(lane: LaneName) => string | undefined> {
+): Promise<LaneFacts> {
   const distinct = new Map(lanes.map((lane) => [JSON.stringify(lane), lane]));
   const statuses = await statusOf(store, [...distinct.values()].slice(0, MAX_LANES), deployment);
   const warnings = new Map(
     statuses.filter(isRetired).map((status) => [JSON.stringify(status.lane), warningOf(status)]),
   );
-  return (lane) => warnings.get(JSON.stringify(lane));
+  const paused = new Set(statuses.filter(({ pause }) => pause).map(({ lane }) => JSON.stringify(lane)));
+  return {
+    unserved: (lane) => warnings.get(JSON.stringify(lane)),
+    isPaused: (lane) => paused.has(JSON.stringify(lane)),
+  };
 }
 
 function warningOf({ lane }: LaneStatus): string {
