@@ -115,13 +115,14 @@ ORDER BY p.consumer, p.source, p.partition_key`;
   },
 });
 
+/** Writes at most once every ten seconds. It also replaces a time in the future, which would hide a dead worker. */
 export const noteCycle = statement({
   parameters: ['worker'],
   writes: true,
   sql: (names, $) => `
 INSERT INTO ${names.workers} AS w (worker, last_cycle_at_utc) VALUES (${$.worker}, clock_timestamp())
 ON CONFLICT (worker) DO UPDATE SET last_cycle_at_utc = excluded.last_cycle_at_utc
-WHERE w.last_cycle_at_utc <= excluded.last_cycle_at_utc - interval '10 seconds'`,
+WHERE w.last_cycle_at_utc NOT BETWEEN excluded.last_cycle_at_utc - interval '10 seconds' AND excluded.last_cycle_at_utc + interval '10 seconds'`,
 });
 
 /** The workers whose names match a pattern, and the age of their last cycle. */

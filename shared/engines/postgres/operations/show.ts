@@ -3,7 +3,7 @@ import type { Box } from '../../../operations/responses.ts';
 import { type Placeholders, type Statement, statement } from '../driver/statement.ts';
 import { sameKey } from '../inbox/keys.ts';
 import { bucketOf, type Names } from '../names.ts';
-import { paused } from '../outbox/predicates.ts';
+import { leased, paused } from '../outbox/predicates.ts';
 import { listedColumns } from './list.ts';
 import { iso } from './shared.ts';
 import { inIndexOrder } from './trace.ts';
@@ -82,5 +82,5 @@ function select(names: Names, $: Placeholders<'payload'>, box: Box): string {
 SELECT ${listedColumns(names, box)}, m.state, m.sequence::text AS sequence, m.headers::text AS headers,
   left(m.last_error, 8000) AS last_error, ${iso('m.locked_until_utc')} AS locked_until,
   octet_length(m.payload) AS payload_bytes, CASE WHEN ${$.payload}::boolean THEN m.payload END AS payload,
-  ${paused('n')} AS paused, n.paused_by, n.unavailable_until_utc IS NOT NULL AS unavailable, s.locked_until_utc > now() AS leased`;
+  ${paused('n')} AS paused, n.paused_by, n.unavailable_until_utc IS NOT NULL AS unavailable, ${leased('s')} AS leased`;
 }

@@ -12,7 +12,7 @@ import { type Placeholders, type Statement, statement } from '../driver/statemen
 import { inboxFailed, sameKey, standing } from '../inbox/keys.ts';
 import { keptDueSince } from '../inbox/settle.ts';
 import { bucketOf, type Names } from '../names.ts';
-import { blocking, paused, ready, unclaimed, waiting } from '../outbox/predicates.ts';
+import { blocking, leased, paused, ready, unclaimed, waiting } from '../outbox/predicates.ts';
 import { FAILED, NOW_MS, PENDING, PROCESSED, PROCESSING } from '../sql.ts';
 import { age, iso, scanLimit } from './shared.ts';
 
@@ -202,7 +202,7 @@ export const outboxStatus = statement({
 SELECT l.destination, r.free AS ready_due, r.busy AS ready_busy, c.free AS come_due, c.busy AS come_busy, w.waiting,
   h.parked, h.seen AS parked_seen, f.failed,
   ${blockedKeys(`o.blocks_key FROM ${of(blocking('o'))}`)} AS blocked,
-  (SELECT count(*) FROM ${names.leases} AS s WHERE s.destination = l.destination AND s.locked_until_utc > now()) AS leased_buckets,
+  (SELECT count(*) FROM ${names.leases} AS s WHERE s.destination = l.destination AND ${leased('s')}) AS leased_buckets,
   (SELECT count(*) FROM ${names.leases} AS s WHERE s.destination = l.destination AND s.lock_token IS NOT NULL AND s.locked_until_utc <= now()) AS expired,
   ${age('a.since')} AS oldest_due_seconds, coalesce(n.served_until_utc > now(), false) AS served,
   ${age('t.created_at_utc')} AS retrying_seconds, t.retry_count AS retrying_count, t.last_error AS retrying_error,

@@ -8,7 +8,7 @@ import { firstOwner, hasOtherOwner, OWNER, ownerIsFresh, ownerValues, withOwner 
 import { bucketOf, type Names } from '../names.ts';
 import { insertRows } from '../producer.ts';
 import { type Floors, NO_FLOOR } from './floors.ts';
-import { anyRow, dueRanges, fence, LEASE, ready, waiting } from './predicates.ts';
+import { anyRow, dueRanges, fence, LEASE, leased, ready, waiting } from './predicates.ts';
 import { surveyOf } from './survey.ts';
 
 /** Finds due lanes and leases their buckets on PostgreSQL. */
@@ -81,6 +81,7 @@ const leaseGiven = statement({
 
 /**
  * Leases free buckets, least recently leased first.
+ * A release that is dated in the future came before the clock stepped back. It sorts first, or busy buckets would starve it.
  *
  * A locked row is checked again in its newest version, so two relays never take the same bucket. ARRAY runs the subquery
  * once. A join might run it again, and lock more rows than the limit.
@@ -97,8 +98,8 @@ UPDATE ${names.leases} AS taken
 SET lock_token = ${$.token}, ${[until, ...changes].join(', ')}
 WHERE taken.destination = ${$.destination} AND taken.bucket = ANY (ARRAY(
   SELECT l.bucket FROM ${names.leases} AS l
-  WHERE l.destination = ${$.destination} AND l.locked_until_utc <= clock_timestamp() AND ${wanted}
-  ORDER BY l.locked_until_utc, l.bucket LIMIT ${$.limit} FOR UPDATE SKIP LOCKED
+  WHERE l.destination = ${$.destination} AND NOT ${leased('l', 'clock_timestamp()')} AND ${wanted}
+  ORDER BY l.locked_until_utc > clock_timestamp() DESC, l.locked_until_utc, l.bucket LIMIT ${$.limit} FOR UPDATE SKIP LOCKED
 ))
 RETURNING taken.bucket::int AS bucket`;
 }
@@ -147,7 +148,8 @@ WITH served AS (
     owners = ${withOwner('n.owners', $)}
 ), cycle AS (
   INSERT INTO ${names.workers} (worker, last_cycle_at_utc) SELECT 'outbox-relay', now()
-  WHERE NOT EXISTS (SELECT FROM ${names.workers} WHERE worker = 'outbox-relay' AND last_cycle_at_utc > now() - interval '10 seconds')
+  WHERE NOT EXISTS (SELECT FROM ${names.workers} WHERE worker = 'outbox-relay'
+    AND last_cycle_at_utc BETWEEN now() - interval '10 seconds' AND now() + interval '10 seconds')
   ON CONFLICT (worker) DO UPDATE SET last_cycle_at_utc = excluded.last_cycle_at_utc
 )
 SELECT destination AS lane, owners::text FROM ${names.lanes}

@@ -35,6 +35,14 @@ export function unclaimed(alias: string): string {
   return `(${alias}.state = ${PENDING} OR ${alias}.locked_until_utc IS NULL OR ${alias}.locked_until_utc <= now())`;
 }
 
+/**
+ * The bucket of this lease row is leased. A released bucket has no token, and keeps the time of its release. That time
+ * is in the future after the clock has stepped back.
+ */
+export function leased(alias: string, now = 'now()'): string {
+  return `(${alias}.lock_token IS NOT NULL AND ${alias}.locked_until_utc > ${now})`;
+}
+
 /** An operator has paused the lane. `alias` is either table of lanes. */
 export function paused(alias: string): string {
   return `(${alias}.paused_at_utc IS NOT NULL AND (${alias}.paused_until_utc IS NULL OR ${alias}.paused_until_utc > now()))`;

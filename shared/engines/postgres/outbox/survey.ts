@@ -13,6 +13,7 @@ import {
   bucketRows,
   dueRanges,
   failedKeyed,
+  leased,
   paused,
   ready,
   unclaimed,
@@ -77,7 +78,7 @@ const survey = statement({
     // Under a held snapshot, the lease table keeps two dead versions for each wake. So it is read only once.
     return `
 WITH RECURSIVE leases AS MATERIALIZED (
-  SELECT destination, bucket, floor, locked_until_utc FROM ${names.leases}
+  SELECT destination, bucket, floor, CASE WHEN ${leased('l')} THEN locked_until_utc END AS locked_until_utc FROM ${names.leases} AS l
 ), ${readyLanes(names)}, ${waitingBuckets(names)}, summary AS (
   SELECT destination, bool_or(fact = 'due') AS due, min(at) AS at, bool_or(fact = 'wrong floor') AS wrong_floor,
     bool_or(fact = 'floor') AS floored, bool_or(fact IS DISTINCT FROM 'floor') AS has_work,

@@ -4,7 +4,8 @@ import type { Row } from '../../../operations/rows.ts';
 import { digestFrom, digestHex } from '../digest.ts';
 import { looking } from '../hints.ts';
 import { binary, type Names } from '../names.ts';
-import { idText, iso, now, paused } from '../sql.ts';
+import { leased } from '../outbox/predicates.ts';
+import { idText, iso, paused } from '../sql.ts';
 import { listedColumns } from './list.ts';
 import { flag } from './shared.ts';
 
@@ -15,7 +16,7 @@ SELECT ${listedColumns(names, box)}, m.[State] AS [state], CONVERT(NVARCHAR(20),
   m.[Headers] AS [headers], LEFT(m.[LastError], 8000) AS [last_error], ${iso('m.[LockedUntilUtc]')} AS [locked_until],
   DATALENGTH(m.[Payload]) / 2 AS [payload_bytes], CASE WHEN @p1 = 1 THEN m.[Payload] END AS [payload],
   ${flag(paused('n'))} AS [paused], n.[PausedBy] AS [paused_by], ${flag('n.[UnavailableUntilUtc] IS NOT NULL')} AS [unavailable],
-  ${flag(`s.[LockedUntilUtc] > ${now}`)} AS [leased]`;
+  ${flag(leased('s'))} AS [leased]`;
   if (box === 'outbox') {
     return `${select}, CONVERT(INT, ISNULL(m.[Bucket], 0)) AS [bucket]
 FROM ${names.outbox} AS m WITH (FORCESEEK)

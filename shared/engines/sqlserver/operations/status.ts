@@ -13,7 +13,7 @@ import type { Database } from '../driver/database.ts';
 import { by, type FilteredIndex, rowsIn, seek } from '../hints.ts';
 import { keptDueSince } from '../inbox/settle.ts';
 import { binary, type Names } from '../names.ts';
-import { bucketRows, dueRanges, unclaimed } from '../outbox/predicates.ts';
+import { bucketRows, dueRanges, leased, unclaimed } from '../outbox/predicates.ts';
 import { BUCKETS, eachDestination, free, iso, now, nowMs, paused } from '../sql.ts';
 import { age, dueIndex, flag, scanLimit } from './shared.ts';
 
@@ -197,7 +197,7 @@ function outboxStatus(names: Names): string {
   SELECT @lane AS [destination], r.[Free] AS [ready_due], r.[Busy] AS [ready_busy], c.[Free] AS [come_due], c.[Busy] AS [come_busy],
     w.[Free] + w.[Busy] AS [waiting], h.[Parked] AS [parked], h.[Parked] AS [parked_seen], f.[Failed] AS [failed],
     ${blockedKeys(`o.[BlocksKey] FROM ${of('o.[Parked] = 0 AND o.[State] = 3')}`)} AS [blocked],
-    (${leases} AND s.[LockedUntilUtc] > ${now}) AS [leased_buckets],
+    (${leases} AND ${leased('s')}) AS [leased_buckets],
     (${leases} AND s.[LockToken] IS NOT NULL AND s.[LockedUntilUtc] <= ${now}) AS [expired],
     ${flag(`n.[ServedUntilUtc] > ${now}`)} AS [served], ${age('a.[Since]')} AS [oldest_due_seconds],
     ${age('y.[CreatedAtUtc]')} AS [retrying_seconds], y.[RetryCount] AS [retrying_count], y.[LastError] AS [retrying_error],

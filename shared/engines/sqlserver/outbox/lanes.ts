@@ -19,7 +19,7 @@ import {
   paused,
 } from '../sql.ts';
 import { heldLeases, leaseValues } from './fence.ts';
-import { failedKeyedRows, someDue, unclaimed } from './predicates.ts';
+import { failedKeyedRows, leased, someDue, unclaimed } from './predicates.ts';
 
 /**
  * Runs `body` for each lane with unfinished, unparked rows, with the lane in `@lane`. Each step is one seek, where DISTINCT
@@ -73,14 +73,14 @@ DECLARE @facts TABLE ([Destination] NVARCHAR(300) COLLATE ${BINARY} NOT NULL, [S
   INSERT INTO @facts ([Destination], [At])
   SELECT @lane, (SELECT MAX(v.[At]) FROM (VALUES (m.[At]), (@closed), (@now)) AS v ([At]))
   FROM (
-    SELECT CASE WHEN b.[LockedUntilUtc] > w.[At] THEN b.[LockedUntilUtc] ELSE w.[At] END AS [At]
+    SELECT CASE WHEN ${leased('b', 'w.[At]')} THEN b.[LockedUntilUtc] ELSE w.[At] END AS [At]
     FROM ${BUCKETS}
     CROSS APPLY (SELECT TOP (1) o.[NextAttemptAtUtc] AS [At] ${row} AND o.[State] = 0 AND o.[Bucket] = n.[Bucket]
       AND o.[NextAttemptAtUtc] IS NOT NULL ORDER BY o.[NextAttemptAtUtc]) AS w
     LEFT JOIN ${names.leases} AS b WITH (READUNCOMMITTED, FORCESEEK) ON b.[Destination] = @lane AND b.[Bucket] = n.[Bucket]
     UNION ALL
     SELECT b.[LockedUntilUtc] FROM ${names.leases} AS b WITH (READUNCOMMITTED, FORCESEEK)
-    WHERE b.[Destination] = @lane AND b.[LockedUntilUtc] > @now AND EXISTS (
+    WHERE b.[Destination] = @lane AND ${leased('b', '@now')} AND EXISTS (
       SELECT 1 ${row} AND o.[State] = 0 AND o.[Bucket] = b.[Bucket] AND o.[NextAttemptAtUtc] IS NULL)
     UNION ALL
     SELECT o.[LockedUntilUtc] ${row} AND o.[State] = 1 AND NOT ${unclaimed('o')}
@@ -113,6 +113,7 @@ SELECT @missing AS [made];`;
 
 /**
  * Leases up to `@p2` free buckets of lane `@p1`, least recently leased first: those with due rows, or those listed in `@p5`.
+ * A release that is dated in the future came before the clock stepped back. It sorts first, or busy buckets would starve it.
  *
  * It lists the candidates without keeping locks, then takes them one at a time until it has enough. UPDLOCK under the sort
  * would lock every free bucket, and a second relay would get none. So would choosing only `@p2`: both would choose the same.
@@ -122,8 +123,8 @@ function leaseSql(names: Names, options: { readonly named: boolean }): string {
   return `
 DECLARE @free TABLE ([Place] INT NOT NULL PRIMARY KEY, [Bucket] TINYINT NOT NULL);
 INSERT INTO @free ([Place], [Bucket])
-SELECT ROW_NUMBER() OVER (ORDER BY c.[LockedUntilUtc], c.[Bucket]), c.[Bucket] FROM ${names.leases} AS c ${taking}
-WHERE c.[Destination] = @p1 AND c.[LockedUntilUtc] <= ${now} AND ${wanted};
+SELECT ROW_NUMBER() OVER (ORDER BY IIF(c.[LockedUntilUtc] > ${now}, 0, 1), c.[LockedUntilUtc], c.[Bucket]), c.[Bucket] FROM ${names.leases} AS c ${taking}
+WHERE c.[Destination] = @p1 AND NOT ${leased('c')} AND ${wanted};
 DECLARE @place INT = 0, @taken INT = 0, @bucket TINYINT;${atomically(`
 WHILE @taken < @p2
 BEGIN
@@ -132,7 +133,7 @@ BEGIN
   IF @bucket IS NULL BREAK;
   UPDATE l SET [LockToken] = CONVERT(UNIQUEIDENTIFIER, @p3), [LockedUntilUtc] = ${later('@p4')}
   FROM ${names.leases} AS l ${taking}
-  WHERE l.[Destination] = @p1 AND l.[Bucket] = @bucket AND l.[LockedUntilUtc] <= ${now};
+  WHERE l.[Destination] = @p1 AND l.[Bucket] = @bucket AND NOT ${leased('l')};
   IF @@ROWCOUNT = 1 SET @taken += 1;
   ELSE DELETE FROM @free WHERE [Place] = @place;
 END;`)}
@@ -156,11 +157,14 @@ function recordCycleSql(names: Names): string {
 DECLARE @until DATETIMEOFFSET = ${later('@p2')};${eachDestination(serve)}${workerCycleSql(names, "N'outbox-relay'")}`;
 }
 
-/** Notes that `worker`, a parameter or a literal, has finished a cycle. It writes at most once every ten seconds. */
+/**
+ * Notes that `worker`, a parameter or a literal, has finished a cycle. It writes at most once every ten seconds. It also
+ * replaces a time in the future, which would hide a dead worker.
+ */
 export function workerCycleSql(names: Names, worker: string): string {
   return `${insertMissing(names.workers, { Worker: worker, LastCycleAtUtc: now })}
 UPDATE w SET [LastCycleAtUtc] = ${now} FROM ${names.workers} AS w ${writing}
-WHERE w.[Worker] = ${worker} AND w.[LastCycleAtUtc] <= DATEADD(second, -10, ${now});`;
+WHERE w.[Worker] = ${worker} AND w.[LastCycleAtUtc] NOT BETWEEN DATEADD(second, -10, ${now}) AND DATEADD(second, 10, ${now});`;
 }
 
 /** Finds due lanes and leases their buckets on SQL Server. */

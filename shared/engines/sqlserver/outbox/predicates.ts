@@ -20,6 +20,14 @@ export function unclaimed(alias: string): string {
   return `(${alias}.[State] = 0 OR ${alias}.[LockedUntilUtc] IS NULL OR ${alias}.[LockedUntilUtc] <= ${now})`;
 }
 
+/**
+ * The bucket of this lease row is leased. A released bucket has no token, and keeps the time of its release. That time
+ * is in the future after the clock has stepped back.
+ */
+export function leased(alias: string, at: string = now): string {
+  return `(${alias}.[LockToken] IS NOT NULL AND ${alias}.[LockedUntilUtc] > ${at})`;
+}
+
 /** The row `o` is neither waiting for a retry nor claimed by another program. */
 export const isDue = `(o.[NextAttemptAtUtc] IS NULL OR o.[NextAttemptAtUtc] <= ${now}) AND ${unclaimed('o')}`;
 

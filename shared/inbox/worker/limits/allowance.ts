@@ -15,6 +15,11 @@ type Store = Pick<FullInboxStore, 'claim' | 'readStarts' | 'swapStarts'>;
 /** How long a reservation stays valid. If its worker dies, it counts against the rate for one more window. */
 export const RESERVE_MS = 5_000;
 /**
+ * No worker dates an entry this far ahead, so the database's clock has stepped back since. Unless it is redated, such
+ * an entry counts until the clock has caught up.
+ */
+const MAX_AHEAD_MS = 2 * RESERVE_MS;
+/**
  * How often to try the log's compare-and-swap. A try fails only if another worker has just written the log, so the
  * type still makes progress if this worker gives up.
  */
@@ -156,6 +161,7 @@ export class Allowance {
       const [asked, until] = [performance.now(), Deadline.in(RESERVE_MS)];
       const stored = await this.#store.readStarts(this.#lane);
       const log = new StartLog(stored, this.#rate);
+      const redated = log.limitAhead(MAX_AHEAD_MS);
       const saving = this.#unsaved.length;
       for (const at of this.#unsaved) log.record(stored.nowMs + at - asked);
       const count = log.reserve(this.#owner, this.#unstarted.size, RESERVE_MS);
@@ -163,7 +169,7 @@ export class Allowance {
       this.#waitMs = log.waitMs();
       // Skip a write that would change nothing, except the first: it tells operators that the type has a handler,
       // and what its rate is.
-      if (count + option + saving + this.#option === 0 && this.#reserved?.count === 0) return;
+      if (!redated && count + option + saving + this.#option === 0 && this.#reserved?.count === 0) return;
       if (!(await this.#store.swapStarts(this.#lane, stored.log, log.text()))) continue;
       this.#unsaved.splice(0, saving);
       this.#option = option;

@@ -59,6 +59,14 @@ export class StartLog {
     this.#entries.push([Math.max(latest, Math.ceil(at)), count + 1, '']);
   }
 
+  /** Moves every entry that is dated more than `aheadMs` from now back to that time. Returns true if there was one. */
+  limitAhead(aheadMs: number): boolean {
+    const latest = Math.ceil(this.#nowMs + aheadMs);
+    const found = this.#entries.some(([at]) => at > latest);
+    this.#entries = this.#entries.map(([at, count, owner]) => [Math.min(at, latest), count, owner]);
+    return found;
+  }
+
   /** Replaces the owner's reservation. Returns its new size, which is `wanted` or what is free. */
   reserve(owner: string, wanted: number, forMs: number): number {
     this.#entries = this.#entries.filter(([, , other]) => other !== owner);

@@ -30,3 +30,19 @@ test('a worker that dies uses up only the starts of the messages that it had cla
   await allowance.saved();
   expect(used).toEqual([0, 1]);
 });
+
+test("after the database's clock steps back, earlier starts still count, but not until it has caught up", async () => {
+  const perMinute = { max: 1, perSeconds: 60 };
+  const request = claimRequest({ rate: perMinute });
+  const allowance = new Allowance(db.inbox, lane, perMinute);
+  await allowance.claim(request);
+  await allowance.saved();
+  const before = await db.inbox.readStarts(lane);
+  const full = new StartLog(before, perMinute);
+  full.record(before.nowMs + 3_600_000);
+  await db.inbox.swapStarts(lane, before.log, full.text());
+
+  expect(await allowance.claim(request)).toBeUndefined();
+  const { log, nowMs } = await db.inbox.readStarts(lane);
+  expect(new StartLog({ log, nowMs: nowMs + 71_000 }, perMinute).used).toBe(0);
+});
