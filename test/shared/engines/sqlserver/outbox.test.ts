@@ -111,7 +111,9 @@ describe('locks of the outbox on SQL Server', () => {
     for (const by of ['lease', 'lease named']) {
       const claim = of(by)[0]?.text ?? '';
       expect(claim).not.toContain('UPDLOCK');
-      expect(claim).toMatch(/READPAST.*\n.*l\.\[Bucket\] = @bucket AND l\.\[LockedUntilUtc\] <= /);
+      expect(claim).toMatch(
+        /READPAST.*\n.*l\.\[Bucket\] = @bucket AND NOT \(l\.\[LockToken\] IS NOT NULL AND l\.\[LockedUntilUtc\] > /,
+      );
     }
   });
 
