@@ -18,6 +18,18 @@ export const steps: readonly Step[] = [...page.matchAll(/^### (\d+)\. (.*?)\n(.*
   }),
 );
 
+/** The commands of the step with this number. */
+export function commandsOf(number: number): string {
+  const step = steps.find((each) => each.number === number);
+  if (!step) throw new Error(`The guide has no step ${number}.`);
+  return step.blocks.join('');
+}
+
+/** The logins that a step says it could not disconnect. */
+export function stillConnected(printed: string): string | undefined {
+  return /Still connected: (.*)/.exec(printed)?.[1];
+}
+
 /** The steps that the guide has a sender skip. */
 export function isForReceivers({ number }: Step): boolean {
   const found = /\*\*sender\*\*.* skip (\d+) to (\d+), and (\d+)\./.exec(page);

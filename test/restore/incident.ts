@@ -12,6 +12,8 @@ export interface Incident {
 
 /** Plays the time before a restore: backups under traffic, a restore point, and 12 orders after it. */
 export async function playIncident(shop: Shop, damaged: readonly Restorable[]): Promise<Incident> {
+  // A provider keeps a superuser connected, whom the operator cannot disconnect.
+  for (const name of damaged) await shop[name].original.connect('postgres');
   await placeYesterday(shop);
   const backups = new Map<Restorable, () => Promise<Server>>();
   for (const name of damaged) {
@@ -31,6 +33,12 @@ export async function playIncident(shop: Shop, damaged: readonly Restorable[]): 
   await shop.place(12);
   await shop.settled();
   return { point, backups };
+}
+
+/** Leaves the last unkeyed order as a lost answer from the queue does: sent, but still pending. */
+export async function forgetLastSend(shop: Shop): Promise<void> {
+  await shop.orders.original.query(`UPDATE relaybox.outbox_messages SET state = 0, processed_at_utc = NULL
+    WHERE sequence = (SELECT max(sequence) FROM relaybox.outbox_messages WHERE state = 2 AND partition_key IS NULL)`);
 }
 
 /** Without any history, `replay` would rightly say that it may not reach back an hour. */

@@ -1,5 +1,6 @@
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cleanup } from '../../local/cleanup.ts';
+import { commandsOf, stillConnected } from './guide.ts';
 import { playIncident, type Restorable } from './incident.ts';
 import { Operator } from './operator.ts';
 import { createTemplate, Shop, type ShopOptions } from './shop.ts';
@@ -52,6 +53,22 @@ describe.each(['inboxHandler', 'sqsConsumer'] as const)(
     });
   },
 );
+
+it.each([1, 8])('step %i names a login that it cannot disconnect, and its advice helps', async (step) => {
+  const cleanup = new Cleanup();
+  onTestFinished(() => cleanup.run());
+  const server = await template.server.clone(cleanup);
+  const terminal = await openTerminal(cleanup);
+  const run = () => terminal.run(commandsOf(step), { OLD_URL: server.urlOf('master') });
+  const [superuser, warm] = [await server.connect('postgres'), await server.connect('app')];
+
+  await superuser.query('REVOKE pg_monitor, pg_signal_backend FROM master');
+  expect(stillConnected(await run())).toBe('app, postgres');
+
+  await superuser.query('GRANT pg_signal_backend TO master');
+  await run();
+  await expect(warm.query('SELECT 1')).rejects.toThrow();
+});
 
 describe('the rehearsal finds the damage', () => {
   it('of starting the functions first, and then replaying from the restore point', async () => {

@@ -23,7 +23,11 @@ const SETTINGS = [
   'shared_buffers=16MB',
 ];
 
+/** The provider's superuser, the operator's login, and that of the functions. */
+type Login = 'postgres' | 'master' | 'app';
+
 export class Server {
+  /** With the superuser's login, which only the rehearsal itself uses. */
   url = '';
   stop: () => Promise<unknown> = async () => undefined;
   readonly #cleanup: Cleanup;
@@ -52,6 +56,25 @@ export class Server {
     const server = new Server(cleanup);
     copy(this.#data, server.#data);
     return server.#start();
+  }
+
+  /** Creates a login, with the options of CREATE ROLE. */
+  async addLogin(login: Login, options = ''): Promise<void> {
+    await this.query(`CREATE ROLE ${login} LOGIN PASSWORD '${password}' ${options}`);
+  }
+
+  urlOf(login: Login): string {
+    const url = new URL(this.url);
+    url.username = login;
+    return url.href;
+  }
+
+  /** Opens a connection that stays idle. */
+  async connect(login: Login): Promise<pg.Client> {
+    const client = new pg.Client(this.urlOf(login)).on('error', () => undefined);
+    await client.connect();
+    this.#cleanup.defer(() => client.end());
+    return client;
   }
 
   async query<Row extends pg.QueryResultRow>(text: string): Promise<Row[]> {
@@ -112,7 +135,7 @@ export class Server {
       return ended;
     };
     this.url = `postgres://postgres:${password}@127.0.0.1:${port}/postgres`;
-    // The guide ends every session, including these.
+    // A test may stop the server while the pool is open.
     this.#pool = new pg.Pool({ connectionString: this.url }).on('error', () => undefined);
     this.#cleanup.defer(() => this.#pool.end().finally(this.stop));
     await eventually('the server accepts writes', () => {

@@ -84,7 +84,7 @@ export class Service {
     });
     await once(address.listen(0, '127.0.0.1'), 'listening');
     cleanup.defer(async () => address.close());
-    const url = new URL(this.current.url);
+    const url = new URL(this.current.urlOf('app'));
     url.port = String((address.address() as AddressInfo).port);
     return url.href;
   }

@@ -40,10 +40,19 @@ export interface Template {
 
 export async function createTemplate(cleanup: Cleanup): Promise<Template> {
   const server = await Server.create(cleanup);
-  const pool = new pg.Pool({ connectionString: server.url }).on('error', () => undefined);
-  await migrate(pool, postgresNames({ schema: 'relaybox' })).finally(() => pool.end());
-  // No unique key, so that a doubled message shows.
-  await server.query('CREATE TABLE effects (id serial, n integer, key text)');
+  // Like the master user on RDS, it may see every session, and end all but those of superusers.
+  await server.addLogin('master', 'CREATEDB CREATEROLE IN ROLE pg_monitor, pg_signal_backend');
+  await server.addLogin('app', 'IN ROLE pg_read_all_data, pg_write_all_data');
+  await server.query('ALTER DATABASE postgres OWNER TO master');
+  const pool = new pg.Pool({ connectionString: server.urlOf('master') }).on('error', () => undefined);
+  try {
+    await migrate(pool, postgresNames({ schema: 'relaybox' }));
+    await pool.query('GRANT USAGE ON ALL SEQUENCES IN SCHEMA relaybox TO app');
+    // No unique key, so that a doubled message shows.
+    await pool.query('CREATE TABLE effects (id serial, n integer, key text)');
+  } finally {
+    await pool.end();
+  }
   // These hold two thirds of the files that each clone and backup would copy.
   for (const unused of ['template0', 'template1']) {
     await server.query(`ALTER DATABASE ${unused} IS_TEMPLATE false`);

@@ -23,7 +23,7 @@ type Tool = (words: string[]) => Promise<string>;
 export interface Terminal {
   /** Holds the commands, and the files that a script writes. */
   readonly folder: string;
-  /** Returns what the script printed. It rejects if a command fails. */
+  /** Returns what the script printed, with stderr last. It rejects if a command fails. */
   run(script: string, variables: Variables): Promise<string>;
 }
 
@@ -35,23 +35,26 @@ require("node:http").request(url, { method: "POST", agent: false }, (response) =
   response.pipe(process.exitCode ? process.stderr : process.stdout);
 }).end(JSON.stringify(words));`;
 
-export async function openTerminal(cleanup: Cleanup, sqs: SQSClient): Promise<Terminal> {
+export async function openTerminal(cleanup: Cleanup, sqs?: SQSClient): Promise<Terminal> {
   const folder = await mkdtemp(join(tmpdir(), 'relaybox-terminal-'));
   cleanup.defer(() => rm(folder, { recursive: true, force: true }));
   const install = (name: string, program: string) =>
     writeFile(join(folder, name), `#!/bin/sh\nexec "${process.execPath}" ${program} "$@"\n`, { mode: 0o755 });
   await install('relaybox', `"${resolve(cliMain())}"`);
-  await install('aws', `-e '${FORWARD}' ${await serve(cleanup, awsOn(sqs))}`);
+  if (sqs) await install('aws', `-e '${FORWARD}' ${await serve(cleanup, awsOn(sqs))}`);
   await install('sleep', `-e '${FORWARD}' ${await serve(cleanup, skipTime(cleanup))}`);
   const PSQLRC = join(folder, 'psqlrc');
-  await writeFile(PSQLRC, '\\set ON_ERROR_STOP on\n');
+  await writeFile(PSQLRC, '');
   const { PATH, NODE_COMPILE_CACHE } = process.env;
   return {
     folder,
     async run(script, variables) {
       const env = { ...variables, PATH: `${folder}:${PATH}`, PSQLRC, NODE_COMPILE_CACHE };
-      const { stdout } = await promisify(execFile)('bash', ['--norc', '-euc', script], { cwd: folder, env });
-      return stdout;
+      const { stdout, stderr } = await promisify(execFile)('bash', ['--norc', '-euc', script], {
+        cwd: folder,
+        env,
+      });
+      return stdout + stderr;
     },
   };
 }
