@@ -22,6 +22,8 @@ export interface DatabaseOptions {
   readonly timezone?: string;
   /** The default search path, on PostgreSQL. */
   readonly searchPath?: string;
+  /** Other defaults, on PostgreSQL. */
+  readonly settings?: Readonly<Record<string, string>>;
   /** READ_COMMITTED_SNAPSHOT, which SQL Server's databases have. @default `RELAYBOX_SQLSERVER_SNAPSHOT`, or OFF */
   readonly snapshot?: 'ON' | 'OFF';
   /** Names of the tables, in place of the engine's own. */

@@ -186,13 +186,16 @@ export function givenKeys($: Placeholders<KeyParameter>): string {
   return `unnest(${$.consumers}::text[], ${$.sources}::text[], ${$.partitionKeys}::text[], ${$.tokens}::uuid[]) AS g (consumer, source, partition_key, token)`;
 }
 
+/** Matches no lease. With `array_nulls = off`, the server would refuse a null in an array. */
+const NO_TOKEN = '00000000-0000-0000-0000-000000000000';
+
 /** Keys as parallel arrays. */
 export function keyValues(keys: readonly KeyLease[]): Record<KeyParameter, unknown[]> {
   return {
     consumers: keys.map(({ consumer }) => consumer),
     sources: keys.map(({ source }) => source),
     partitionKeys: keys.map(({ partitionKey }) => partitionKey),
-    tokens: keys.map(({ lockToken }) => lockToken ?? null),
+    tokens: keys.map(({ lockToken }) => lockToken ?? NO_TOKEN),
   };
 }
 

@@ -45,7 +45,8 @@ export function outboxSettles(database: Database, names: Names, floors: Pick<Flo
         leaseMs,
         ids: idsOf(messages),
         reasons: failures.map(({ reason }) => reason),
-        retrySeconds: failures.map(({ retryInSeconds }) => retryInSeconds),
+        // With `array_nulls = off`, the server would refuse a null in an array.
+        retrySeconds: failures.map(({ retryInSeconds }) => retryInSeconds ?? Number.POSITIVE_INFINITY),
       };
       return settle(failed(names, values, block, !block && messages.some(mayHaveFollowers)), lease, leaseMs);
     },
@@ -149,16 +150,17 @@ done AS (SELECT id, partition_key, state FROM archived UNION ALL SELECT * FROM k
   },
 });
 
-/** A message ends in Failed if its `retrySeconds` is null or it has no attempt left. */
+/** A message ends in Failed if its `retrySeconds` is infinite or it has no attempt left. */
 const failed = statement({
   parameters: [...SETTLE, 'ids', 'reasons', 'retrySeconds'],
   writes: true,
   sql(names, $, block: boolean, unpark: boolean) {
-    const ends = '(g.seconds IS NULL OR o.retry_count >= o.max_retries)';
+    const rejected = "g.seconds = 'Infinity'";
+    const ends = `(${rejected} OR o.retry_count >= o.max_retries)`;
     const done = `done AS (
   UPDATE ${names.outbox} AS o
   SET state = CASE WHEN ${ends} THEN ${FAILED} ELSE ${PENDING} END,
-    retry_count = CASE WHEN g.seconds IS NULL THEN o.retry_count ELSE ${oneMore('o.retry_count')} END,
+    retry_count = CASE WHEN ${rejected} THEN o.retry_count ELSE ${oneMore('o.retry_count')} END,
     next_attempt_at_utc = CASE WHEN NOT ${ends} THEN clock_timestamp() + make_interval(secs => g.seconds) END,
     parked = false, blocks_key = ${block} AND ${ends} AND o.partition_key IS NOT NULL,
     processed_at_utc = CASE WHEN ${ends} THEN clock_timestamp() END,

@@ -19,6 +19,8 @@ export function migrationSql(names: Names): string {
     '-- Each step is recorded right after it runs. If you use another client, configure it to stop at the first error.',
     String.raw`\set ON_ERROR_STOP on`,
     'SET search_path = pg_catalog, pg_temp;',
+    // A released step finds indexes by the text that the catalog prints.
+    'SET quote_all_identifiers = off;',
     `SET statement_timeout = 0;\n${transactionTimeoutSql("'0'", false)};`,
     `CREATE SCHEMA IF NOT EXISTS ${names.schema};`,
     ownerCheck(names),
@@ -26,7 +28,7 @@ export function migrationSql(names: Names): string {
     dropInvalidIndexes(names),
     `${versionTableSql(names)};`,
     ...body,
-    `RESET search_path;\nRESET statement_timeout;\n${transactionTimeoutSql('NULL', false)};`,
+    `RESET search_path;\nRESET quote_all_identifiers;\nRESET statement_timeout;\n${transactionTimeoutSql('NULL', false)};`,
     '',
   ].join('\n\n');
 }
