@@ -12,6 +12,7 @@ import type { Row } from '../../../operations/rows.ts';
 import { tablesOf } from '../../common/grants.ts';
 import { statement } from '../driver/statement.ts';
 import { durabilitySql, ofDurability } from './doctor-durability.ts';
+import { ofSwitch, switchesSql } from './doctor-switches.ts';
 import type { StatementRunner } from './runner.ts';
 
 /** The doctor's checks of the server and of the connection to it. */
@@ -20,9 +21,13 @@ export function serverChecks({ query }: StatementRunner): readonly Check[] {
     (await query({ text: sql })).flatMap((row) => [...find(row)]);
   const readOnly = each(readOnlySql, ofReadOnly);
   const durability = each(durabilitySql, ofDurability);
+  const switches = each(switchesSql, ofSwitch);
   return [
     { check: 'connection', look: each(connectionSql, ofConnection) },
-    { check: 'database', look: async () => [...(await readOnly()), ...(await durability())] },
+    {
+      check: 'database',
+      look: async () => [...(await readOnly()), ...(await durability()), ...(await switches())],
+    },
     { check: 'old-transaction', look: each(oldSnapshotsSql, ofOldSnapshots) },
     { check: 'search-path', look: each(searchPathSql, ofSearchPath) },
     {
@@ -50,7 +55,7 @@ function* ofCollation(row: Row): Iterable<Found> {
 
 const connectionSql = `
 SELECT coalesce((SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()), false) AS ssl,
-  coalesce(host(inet_server_addr()) ~ '^(127\\.|::1$)', true) AS local,
+  coalesce(host(inet_server_addr()) ~ '^(127[.]|::1$)', true) AS local,
   pg_is_in_recovery() AS standby, current_setting('max_connections')::int AS max_connections,
   (SELECT count(*) FROM pg_stat_activity WHERE datid IS NOT NULL AND usesysid IS NOT NULL) AS connections`;
 

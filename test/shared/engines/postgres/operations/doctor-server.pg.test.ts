@@ -182,3 +182,14 @@ it("has a note on lost storage settings, whose advice restores them and keeps a 
   for (const { todo } of notes) await pool.query(todo.replace('Run ', ''));
   expect((await pool.query(stored)).rows).toEqual(before);
 });
+
+it.each(['enable_nestloop', 'enable_indexscan', 'track_counts', 'track_activities'])(
+  'has a note while %s is off',
+  async (setting) => {
+    const alter = `ALTER DATABASE ${new URL(url).pathname.slice(1)}`;
+    await pool.query(`${alter} SET ${setting} = off`);
+    const found = await foundBy('database', setting).finally(() => pool.query(`${alter} RESET ${setting}`));
+    expect(found).toMatchObject([note('is off')]);
+    expect(await foundBy('database', setting)).toEqual([]);
+  },
+);

@@ -1,0 +1,32 @@
+/** The doctor's notes on features of the server that are switched off. Messages still arrive, so they are no warnings. */
+import type { Found } from '../../../operations/findings.ts';
+import type { Row } from '../../../operations/rows.ts';
+
+type Advice = Pick<Found, 'what' | 'todo'>;
+
+const planner = (name: string): Advice => ({
+  what: `${name} is off, so workers read far more rows than they need, and slow down as the tables grow.`,
+  todo: `For each login of Relaybox's functions, run ALTER ROLE <login> SET ${name} = on`,
+});
+
+const ADVICE: Readonly<Record<string, Advice>> = {
+  enable_nestloop: planner('enable_nestloop'),
+  enable_indexscan: planner('enable_indexscan'),
+  track_counts: {
+    what: 'track_counts is off, so neither autovacuum nor the alarms see dead rows, and the tables keep growing.',
+    todo: 'Turn track_counts on.',
+  },
+  track_activities: {
+    what: 'track_activities is off, so neither the doctor nor the alarms see how old a transaction is.',
+    todo: 'Turn track_activities on.',
+  },
+};
+
+/** `reset_val` is the login's value, without the settings that Relaybox makes for a statement. */
+export const switchesSql = `
+SELECT name FROM pg_settings WHERE name = ANY ('{${Object.keys(ADVICE)}}'::text[]) AND reset_val = 'off'`;
+
+export function* ofSwitch(row: Row): Iterable<Found> {
+  const advice = ADVICE[row.text('name')];
+  if (advice) yield { severity: 'ok', ...advice };
+}
