@@ -25,7 +25,7 @@ export interface ShopOptions {
   readonly ids?: 'derived' | 'default';
 }
 
-const SWEEP_MS = 800;
+const SWEEP_MS = 400;
 const POLL_MS = 200;
 
 type Sender = 'orders' | 'billing';
