@@ -22,6 +22,8 @@ export interface ConnectionHost extends LoginHost {
 /** A host, with what only a URL can say. */
 interface UrlHost extends ConnectionHost {
   readonly wantsChannelBinding?: boolean;
+  /** The URL itself turns TLS off. */
+  readonly declinesTls?: boolean;
 }
 
 /** A host with TLS decided. */

@@ -11,7 +11,11 @@ const form: UrlForm = {
   example: 'postgres://user:password@host:5432/database',
   parameters: {
     // TLS is always verified, so `require` means `verify-full`.
-    sslmode: { 'verify-full': { tls: true }, require: { tls: true }, disable: { tls: false } },
+    sslmode: {
+      'verify-full': { tls: true },
+      require: { tls: true },
+      disable: { tls: false, declinesTls: true },
+    },
     pgbouncer: { true: { proxy: true }, false: {} },
     // The channel is bound whenever the server offers it.
     channel_binding: { require: { wantsChannelBinding: true }, prefer: {}, disable: {} },

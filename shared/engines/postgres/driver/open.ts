@@ -48,15 +48,14 @@ export async function openConnection(
   options: OpenOptions,
 ): Promise<Connection> {
   warnOfWeakTls(host.tls !== false, options.ca ?? host.ca);
-  const embedded = embeddedServers.get(`${host.host}:${host.port}`);
-  if (!host.tls && !embedded && /^(?:require|verify)/.test(process.env['PGSSLMODE'] ?? ''))
+  if (!host.tls && !host.declinesTls && /^(?:require|verify)/.test(process.env['PGSSLMODE'] ?? ''))
     warnOfNoTls('PGSSLMODE');
   const client = new pg.Client({
     host: host.host,
     port: host.port ?? 5432,
     database: host.database,
     ...login,
-    ...embedded,
+    ...embeddedServers.get(`${host.host}:${host.port}`),
     // Node verifies the chain and the host name by default.
     ssl: host.tls && { secureContext: await trustedRoots(options.ca ?? host.ca) },
     enableChannelBinding: host.tls !== false,
