@@ -90,7 +90,7 @@ function* ofReadOnly(row: Row): Iterable<Found> {
   if (!row.flag('read_only')) return;
   const place = row.textOrNull('place');
   const fix = place
-    ? `Then run ${place} RESET default_transaction_read_only`
+    ? `Then run SET default_transaction_read_only = off, and after it, in the same session, ${place} RESET default_transaction_read_only`
     : "Then turn the setting off in the server's parameters.";
   const others = row.flag('exempt') ? ', except for logins that turn it off' : '';
   yield {

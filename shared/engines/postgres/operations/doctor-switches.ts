@@ -5,8 +5,8 @@ import type { Row } from '../../../operations/rows.ts';
 type Advice = Pick<Found, 'what' | 'todo'>;
 
 const planner = (name: string): Advice => ({
-  what: `${name} is off, so workers read far more rows than they need, and slow down as the tables grow.`,
-  todo: `For each login of Relaybox's functions, run ALTER ROLE <login> SET ${name} = on`,
+  what: `${name} is off for the doctor's login. A worker with this setting reads far more rows than it needs, and slows down as the tables grow.`,
+  todo: `As an administrator, run ALTER ROLE <login> SET ${name} = on for this login and for those of Relaybox's functions. A worker gets the setting when it reconnects, within 30 minutes.`,
 });
 
 const ADVICE: Readonly<Record<string, Advice>> = {
@@ -14,11 +14,11 @@ const ADVICE: Readonly<Record<string, Advice>> = {
   enable_indexscan: planner('enable_indexscan'),
   track_counts: {
     what: 'track_counts is off, so neither autovacuum nor the alarms see dead rows, and the tables keep growing.',
-    todo: 'Turn track_counts on.',
+    todo: "Have an administrator turn track_counts on in the server's parameters.",
   },
   track_activities: {
     what: 'track_activities is off, so neither the doctor nor the alarms see how old a transaction is.',
-    todo: 'Turn track_activities on.',
+    todo: "Have an administrator turn track_activities on in the server's parameters.",
   },
 };
 
