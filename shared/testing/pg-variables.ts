@@ -30,15 +30,20 @@ export async function queryEmbedded(
 /** Prepares this process's connections to an embedded server. Use the URL that it returns, and call `forget` at the end. */
 export async function registerEmbedded(url: string): Promise<{ readonly url: string; forget(): void }> {
   const { host } = new URL(url);
-  embeddedServers.set(host, { ...NO_VARIABLES, options: await usableOptions(url) });
+  const inherited = process.env['PGOPTIONS'];
+  const usable = await usableOptions(url, inherited);
+  embeddedServers.set(host, () => {
+    // A value that the program has set since then is meant for this server.
+    const current = process.env['PGOPTIONS'];
+    return { ...NO_VARIABLES, options: current === inherited ? usable : (current ?? '') };
+  });
   // The application's own clients need this parameter. It is left out otherwise, because programs append their own.
   const wantsTls = /prefer|require|verify/.test(process.env['PGSSLMODE'] ?? '');
   return { url: wantsTls ? `${url}?sslmode=disable` : url, forget: () => embeddedServers.delete(host) };
 }
 
 /** A project may set PGOPTIONS for its tests, such as for a time zone. So it applies if the server can work with it. */
-async function usableOptions(url: string): Promise<string> {
-  const options = process.env['PGOPTIONS'];
+async function usableOptions(url: string, options: string | undefined): Promise<string> {
   if (!options) return NO_VARIABLES.options;
   try {
     const [session] = (await queryEmbedded(url, ABOUT_SESSION, options)).rows;

@@ -59,3 +59,11 @@ test('a PGOPTIONS that is meant for the tests still applies', async () => {
   expect(await box.query('TABLE app.invoices')).toEqual([{ zone: 'Asia/Tokyo' }]);
   expect(new URL(box.url).search).toBe('');
 });
+
+test('a PGOPTIONS that a test sets after the start applies', async () => {
+  const box = await testRelaybox({ migrations: TABLE });
+  onTestFinished(() => box.close());
+  vi.stubEnv('PGOPTIONS', '-c TimeZone=Asia/Tokyo');
+  await box.deliver(handler, 'placed', {});
+  expect(await box.query('TABLE invoices')).toEqual([{ zone: 'Asia/Tokyo' }]);
+});

@@ -5,4 +5,4 @@ export interface EmbeddedSettings {
 }
 
 /** The servers that this process has started for a test or a local run, by `host:port`. */
-export const embeddedServers = new Map<string, EmbeddedSettings>();
+export const embeddedServers = new Map<string, () => EmbeddedSettings>();

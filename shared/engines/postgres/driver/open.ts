@@ -55,7 +55,7 @@ export async function openConnection(
     port: host.port ?? 5432,
     database: host.database,
     ...login,
-    ...embeddedServers.get(`${host.host}:${host.port}`),
+    ...embeddedServers.get(`${host.host}:${host.port}`)?.(),
     // Node verifies the chain and the host name by default.
     ssl: host.tls && { secureContext: await trustedRoots(options.ca ?? host.ca) },
     enableChannelBinding: host.tls !== false,
