@@ -89,6 +89,11 @@ export function isIdle(client: object): boolean {
   return inside(client).readyForQuery === true;
 }
 
+/** The names of the statements that `pg` has prepared on this connection. */
+export function preparedNames(client: pg.ClientBase): string[] {
+  return Object.keys(inside(client).connection.parsedStatements ?? {});
+}
+
 /**
  * Makes `pg` prepare a named statement again. Send a statement right after this: the server stops its idle timer at any
  * message, and restarts it only once it has answered a statement.

@@ -67,6 +67,15 @@ export function settingChanges(text: string, values: readonly unknown[] = []): S
   };
 }
 
+/** True if this text undoes the `synchronous_commit` that Relaybox may have set for the session. */
+export function resetsDurability(text: string): boolean {
+  if (!/\breset\b/i.test(text)) return false;
+  return statementsOf(text).some(
+    ([command, name]) =>
+      wordOf(command) === 'reset' && /^(?:all|synchronous_commit)$/i.test(name?.text ?? ''),
+  );
+}
+
 /**
  * True if a DO block in this text may run a `SET` for the session, which the server's reply does not show. It is no
  * part of `settingChanges`, for which parallel nested transactions can be refused.

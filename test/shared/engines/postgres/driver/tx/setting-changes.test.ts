@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
-import { setsSessionInBlock } from '../../../../../../shared/engines/postgres/driver/tx/setting-changes.ts';
+import {
+  resetsDurability,
+  setsSessionInBlock,
+} from '../../../../../../shared/engines/postgres/driver/tx/setting-changes.ts';
 
 test.each([
   'DO $$ BEGIN SET search_path = acme; END $$',
@@ -23,4 +26,13 @@ test.each([
   "INSERT INTO notes VALUES ('DO $$ BEGIN SET a = 1; END $$') ON CONFLICT (id) DO UPDATE SET a = 1",
 ])('%s does not', (text) => {
   expect(setsSessionInBlock(text)).toBe(false);
+});
+
+test.each([
+  ['SELECT 1; reset /* everything */ all', true],
+  ['RESET "synchronous_commit"', true],
+  ["SELECT 'Reset all passwords'", false],
+  ['RESET ROLE -- do not reset all', false],
+])('%s resets synchronous_commit: %s', (text, resets) => {
+  expect(resetsDurability(text)).toBe(resets);
 });
