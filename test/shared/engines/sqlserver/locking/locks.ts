@@ -134,7 +134,7 @@ function rowsOf(reference: Reference, indexKeys = ''): Lock['rows'] {
     if (picked !== '@') return 'list';
     return looping ? 'ascending' : 'one';
   }
-  const order = new RegExp(`ORDER BY ${alias}\\.(\\[\\w+\\])`).exec(
+  const order = new RegExp(`ORDER BY (?:IIF\\()?${alias}\\.(\\[\\w+\\])`).exec(
     `${reference.before.split('SELECT').at(-1)}${after}`,
   )?.[1];
   return order === undefined || `${indexKeys}[${rowKeys[table]}]`.includes(order) ? 'range' : 'all';
