@@ -70,7 +70,8 @@ END CATCH;`;
  */
 export function untilError(statements: string): string {
   return `
-BEGIN TRY${statements}
+BEGIN TRY
+${statements.trimStart()}
 END TRY
 BEGIN CATCH
   THROW;

@@ -183,3 +183,11 @@ describe('a prepared statement', () => {
     expect(await sent()).toBe('deadlocked');
   });
 });
+
+test('a handler can return as soon as it has unprepared its statement', async () => {
+  const { transaction, scope, tx, sent } = await (await start())();
+  await (await prepare(tx)).unprepare();
+  expect(await scope.finish()).toBeUndefined();
+  await transaction.commit();
+  expect(await sent()).toBe('sp_unprepare, commit');
+});
