@@ -7,7 +7,7 @@ const FUNCTION =
  * would fail `cdk synth --strict`.
  */
 export function exportsBareFunction(source: string): boolean {
-  if (/\.handler\s*=|\bObject\.assign\b/.test(source)) return false;
+  if (/\.handler\s*=|\[['"]handler['"]\]|\bObject\.assign\b/.test(source)) return false;
   // There can be several, if some are in comments.
   const [, ...values] = source.split(/^\s*export\s+default\s+/m);
   return values.length > 0 && values.every((value) => FUNCTION.test(definitionOf(value, source)));
