@@ -29,7 +29,9 @@ export async function buildRelease(release: Release, scratch: string): Promise<B
   const folder = join(scratch, release.version);
   const archive = `${folder}.tar`;
   await mkdir(folder, { recursive: true });
-  await run('git', ['archive', '--output', archive, release.commit], { cwd: repository }).catch((cause) => {
+  // Git for Windows would write CRLF, with which the releases up to 0.7.0 cannot migrate.
+  const command = ['-c', 'core.autocrlf=false', 'archive', '--output', archive, release.commit];
+  await run('git', command, { cwd: repository }).catch((cause) => {
     throw new Error(
       `The commit of release ${release.version} (${release.commit}) is not in this clone. Run "git fetch --unshallow".`,
       { cause },
