@@ -3,8 +3,15 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 /** The first bytes of a login or a goodbye: PostgreSQL's startup, password and terminate, and SQL Server's two logins. */
 const LOGIN_BYTES = [0x00, 0x70, 0x58, 0x12, 0x10];
-/** What a pool asks a new or long idle connection. */
-const POOL_QUERIES = /pg_backend_pid\(\) AS pid|SELECT 1\0/;
+const POOL_QUERIES = [
+  // The question and the settings for a new connection.
+  /pg_backend_pid\(\) AS pid,/,
+  /^Q.{4}SET (?!LOCAL|SESSION)/s,
+  // The ping of a connection that was idle for long.
+  /^.{0,70}SELECT 1\0/s,
+  // The check of the inbox's unique index, whose answer is kept.
+  /SELECT i\.indexrelid::regclass::text AS name FROM pg_index/,
+];
 
 interface Link {
   readonly client: Socket;
@@ -123,5 +130,6 @@ export class Gate {
 
 /** Logins and pings depend on the pool's past. If they counted, a stop's number would not always mean the same place. */
 function isStatement(request: Buffer): boolean {
-  return !LOGIN_BYTES.includes(request.readUInt8(0)) && !POOL_QUERIES.test(request.toString('latin1', 0, 80));
+  const text = request.toString('latin1');
+  return !LOGIN_BYTES.includes(request.readUInt8(0)) && !POOL_QUERIES.some((query) => query.test(text));
 }
