@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { describe, expect, inject, it } from 'vitest';
+import { describe, inject, it } from 'vitest';
 import type { OutgoingMessage, Publisher } from '../../shared/index.ts';
 import { createIngest, createRelay, inboxHandler, sqsConsumer } from '../../shared/lambda/own/index.ts';
 import { inboxStoreContract, outboxStoreContract } from '../../shared/store-suite/index.ts';
@@ -7,16 +7,19 @@ import { outboxRow } from '../../shared/store-suite/outbox/harness.ts';
 import { sqsEvent } from '../../shared/testing/index.ts';
 import { entriesOf } from '../releases/entries.ts';
 
-describe.each(inject('builds'))(
+// The contract mostly waits, so the releases run side by side. The tests of one release take turns.
+const inTurn = { concurrent: false };
+
+describe.concurrent.each(inject('builds'))(
   'the in-memory stores of $version keep today’s contract',
   async ({ folder }) => {
     const entries = new Map(entriesOf(folder).map(({ specifier, module }) => [specifier, module]));
     const suite = entries.get('relaybox/store-suite') ?? entries.get('relaybox/testing');
     const { memoryOutbox, memoryInbox } = await import(join(folder, `dist/${suite}.js`));
     for (const { name, run } of [...outboxStoreContract(memoryOutbox), ...inboxStoreContract(memoryInbox)])
-      it(name, run);
+      it(name, inTurn, run);
 
-    it('and carry a message the whole way, across an outage', async () => {
+    it('and carry a message the whole way, across an outage', inTurn, async ({ expect }) => {
       const [outbox, { store, effects }] = [await memoryOutbox(), await memoryInbox()];
       const ingest = createIngest({ store, source: 'orders' });
       const email = sqsConsumer({ store, consumer: 'email' }, (_, { tx }) => tx.write('email'));

@@ -14,6 +14,8 @@ import { placesAfterFill, States } from '../releases/support/states.ts';
 import { Traffic } from './traffic.ts';
 
 const builds = inject('builds');
+/** `test/releases` checks the data and the programs of the releases in between. */
+const oldestAndLastTwo = [...builds.slice(0, 1), ...builds.slice(-2)];
 const today = await workingTree();
 
 async function setUp(release: BuiltRelease) {
@@ -29,7 +31,7 @@ async function setUp(release: BuiltRelease) {
   return { pool, old, brokers, before };
 }
 
-test.each(builds)(
+test.each(oldestAndLastTwo)(
   'from $version, under traffic: nothing is lost, doubled or out of order',
   async (release) => {
     const { pool, old, brokers, before } = await setUp(release);
