@@ -14,7 +14,7 @@ export class BusyKeys {
   #rest = Deadline.in(0);
 
   /** Adds the first messages of other keys, and those without a key, to a read made while nothing was under way. */
-  async widen(
+  async addOtherKeys(
     found: ReadResult,
     read: (request: Partial<ReadRequest>) => Promise<ReadResult>,
   ): Promise<ReadResult> {

@@ -10,12 +10,12 @@
  *    ▼   │ a fresh read, with nothing left out
  *   FLUSHING   A message was not published, so the batch read ahead may hold later messages of its key.
  *      │       Nothing is on the wire. The session waits for the settle and drops what it read ahead.
- *      │       Then the batch's suspects get another turn, under the extended lease.
+ *      │       Then the batch's inconclusive messages are sent again, under the extended lease.
  *      ▼
  *   RELEASED   Reached when the buckets are empty, the slice or the time is up, a bucket is lost, the destination
  *              is unavailable or the database fails. Reads and settles under way finish first.
  *
- *   SIFTING    A session of its own, when poison has stopped one of the above. It sends each due message once, alone,
+ *   BYPASSING  A session of its own, when poison has stopped one of the above. It sends each due message once, alone,
  *              and steps over the unanswered ones. One batch is under way at a time. Then: RELEASED.
  *
  * Each settle extends the lease. The session counts the lease from before it asked for it, less a margin, and gives
@@ -27,11 +27,11 @@ import { Deadline } from '../core/deadline.ts';
 import { defaults } from '../core/defaults.ts';
 import type { GuardedPublisher } from '../publish/guarded.ts';
 import type { BusyKeys } from './busy-keys.ts';
-import { type Pace, trustMs } from './pace.ts';
 import type { Recovery } from './recovery.ts';
 import type { RelayContext } from './relay-options.ts';
 import { report } from './report.ts';
 import { type BatchOutcome, Sending } from './send.ts';
+import { type SendTuner, trustMs } from './send-tuner.ts';
 import type {
   ClaimedOutboxMessage,
   LaneLease,
@@ -47,7 +47,7 @@ import type {
 export interface Lane extends RelayContext {
   readonly destination: string;
   readonly publisher: GuardedPublisher;
-  readonly pace: Pace;
+  readonly tuner: SendTuner;
   readonly recovery: Recovery;
   readonly busyKeys: BusyKeys;
   readonly settleOptions: SettleOptions;
@@ -57,9 +57,9 @@ export interface Lane extends RelayContext {
   inTurn<T>(work: () => Promise<T>): Promise<T>;
 }
 
-/** A sift steps over at most this many messages. That bounds the calls to a broker that is down after all. */
-const SIFT_MESSAGES = 2_000;
-const SIFT_MS = 60_000;
+/** A bypass steps over at most this many messages. That bounds the calls to a broker that is down after all. */
+const BYPASS_MESSAGES = 2_000;
+const BYPASS_MS = 60_000;
 
 /** Publishes the messages of the buckets it has leased. Always call `release`. */
 export class LaneSession {
@@ -94,12 +94,12 @@ export class LaneSession {
       (await this.#readOne({ probe, sample: 'random', except: probe.tried.slice(-1) })) ??
       (await this.#readOne({ probe, sample: 'random' }));
     if (!message) return 'untried';
-    const { answeredAt } = this.#lane.pace;
+    const { answeredAt } = this.#lane.tuner;
     const outcome = await this.#sending().each([message]);
     await this.#settle(1, outcome);
     if (!outcome.unavailable) this.#lane.recovery.passedSequence = message.sequence ?? undefined;
     // A message that was rejected before the call says nothing about the broker.
-    return outcome.unavailable ?? (this.#lane.pace.answeredAt === answeredAt ? 'untried' : 'passed');
+    return outcome.unavailable ?? (this.#lane.tuner.answeredAt === answeredAt ? 'untried' : 'passed');
   }
 
   /**
@@ -114,9 +114,9 @@ export class LaneSession {
     return { sample: 'oldest', from: bisect(await end('oldest'), await end('newest'), failures / 4) };
   }
 
-  /** Resends the messages of failed probes, or a batch's suspects. The destination is up, so a failure is now their own. */
+  /** Resends the messages of failed probes, or a batch's inconclusive ones. The destination is up, so a failure is now their own. */
   async retry(tried: readonly string[], of: 'probes' | 'batch'): Promise<Outage | undefined> {
-    this.#lane.recovery.suspectPoison();
+    this.#lane.recovery.notePoison();
     const { messages } = await this.#read({ only: tried, limit: tried.length });
     const keys = Map.groupBy(messages, (message) => message.partitionKey ?? message);
     const firsts: ClaimedOutboxMessage[] = [];
@@ -152,29 +152,30 @@ export class LaneSession {
       if (clean && last) break;
       if (clean) continue;
       await this.#flush();
-      const { unavailable, suspects } = outcome;
-      const outage = unavailable ?? (suspects.length > 0 ? await this.retry(suspects, 'batch') : undefined);
+      const { unavailable, inconclusive } = outcome;
+      const outage =
+        unavailable ?? (inconclusive.length > 0 ? await this.retry(inconclusive, 'batch') : undefined);
       if (outage || decided(outcome) === 0 || slice.remainingMs() <= 0) return outage;
-    } while (this.#lane.recovery.state !== 'clogged');
+    } while (this.#lane.recovery.state !== 'timing-out');
     await this.#flush();
     return undefined;
   }
 
   /**
-   * SIFTING. Works outwards from the probe message and inwards from the ends of the lane, and keeps to a direction
+   * BYPASSING. Works outwards from the probe message and inwards from the ends of the lane, and keeps to a direction
    * while messages pass. Returns an outage if any message went unanswered.
    */
-  async sift(): Promise<Outage | undefined> {
+  async bypassPoison(): Promise<Outage | undefined> {
     const { options, publisher, recovery } = this.#lane;
     // As many messages in flight as usual, only in more calls.
     const limit = options.parallelism * Math.min(10, publisher.limits.entries);
-    const end = Deadline.in(SIFT_MS);
+    const end = Deadline.in(BYPASS_MS);
     const except: string[] = [];
     let outage: Outage | undefined;
     const directions = [...new Set([recovery.passedSequence, undefined])].flatMap((from) =>
       (['newest', 'oldest'] as const).map((sample) => ({ sample, from })),
     );
-    while (recovery.state !== 'clear' && except.length < SIFT_MESSAGES && end.remainingMs() > 0) {
+    while (recovery.state !== 'clear' && except.length < BYPASS_MESSAGES && end.remainingMs() > 0) {
       const direction = directions.shift();
       if (!direction) break;
       const { messages } = await this.#read({ ...direction, except, limit });
@@ -204,15 +205,15 @@ export class LaneSession {
   }
 
   #read(request: Partial<ReadRequest>): Promise<ReadResult> {
-    const { store, pace, maxBytes } = this.#lane;
-    return store.read(this.#lease, { limit: pace.batchSize, maxBytes: maxBytes(), ...request });
+    const { store, tuner, maxBytes } = this.#lane;
+    return store.read(this.#lease, { limit: tuner.batchSize, maxBytes: maxBytes(), ...request });
   }
 
   async #readFresh(): Promise<ReadResult> {
-    const { pace, busyKeys } = this.#lane;
+    const { tuner, busyKeys } = this.#lane;
     const read = (request: Partial<ReadRequest> = {}) =>
-      this.#read({ ...request, limit: pace.firstBatchSize });
-    return await busyKeys.widen(await read(), read);
+      this.#read({ ...request, limit: tuner.firstBatchSize });
+    return await busyKeys.addOtherKeys(await read(), read);
   }
 
   async #readOne(request: Partial<ReadRequest>): Promise<ClaimedOutboxMessage | undefined> {
@@ -221,21 +222,21 @@ export class LaneSession {
   }
 
   async #send(messages: readonly ClaimedOutboxMessage[]): Promise<BatchOutcome> {
-    const { pace, recovery, options } = this.#lane;
+    const { tuner, recovery, options } = this.#lane;
     const began = performance.now();
     const outcome = await this.#sending().batch(messages);
     const ms = performance.now() - began;
-    const unanswered = outcome.failed.length + outcome.suspects.length;
-    recovery.noteBatch(outcome.checked && ms >= pace.silenceMs && unanswered >= options.parallelism);
-    if (!outcome.checked) pace.noteCleanBatch(decided(outcome), ms);
+    const unanswered = outcome.failed.length + outcome.inconclusive.length;
+    recovery.noteBatch(outcome.checked && ms >= tuner.silenceMs && unanswered >= options.parallelism);
+    if (!outcome.checked) tuner.noteCleanBatch(decided(outcome), ms);
     return outcome;
   }
 
   #sending(): Sending {
-    const { publisher, pace, recovery, options, settleOptions } = this.#lane;
+    const { publisher, tuner, recovery, options, settleOptions } = this.#lane;
     return new Sending({
       publisher,
-      pace,
+      tuner,
       recovery,
       parallelism: options.parallelism,
       onFailedKey: settleOptions.onFailedKey,

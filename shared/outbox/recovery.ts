@@ -4,28 +4,28 @@
  * | state     | what the relay has seen                                   | when a session stops                    |
  * |-----------|-----------------------------------------------------------|-----------------------------------------|
  * | `clear`   | no sign of poison                                         | unanswered messages mean an outage      |
- * | `mixed`   | a message passed after, or beside, unanswered ones        | sift first, if messages went unanswered |
- * | `clogged` | as `mixed`, and the last batch's timeouts took every slot | stop now, and sift                      |
+ * | `mixed`   | a message passed after, or beside, unanswered ones        | bypass first, if messages went unanswered |
+ * | `timing-out` | as `mixed`, and the last batch's timeouts took every slot | stop now, and bypass                      |
  *
- * A sift returns the lane to `clear`. So does a fault of the whole destination, which explains the silence.
+ * A bypass returns the lane to `clear`. So does a fault of the whole destination, which explains the silence.
  */
 export class Recovery {
   /** The sequence of the probe message that passed. Good messages are likely to stand around it. */
   passedSequence: string | undefined;
-  #state: 'clear' | 'mixed' | 'clogged' = 'clear';
+  #state: 'clear' | 'mixed' | 'timing-out' = 'clear';
 
   get state() {
     return this.#state;
   }
 
   /** A message passed although others went unanswered. */
-  suspectPoison(): void {
+  notePoison(): void {
     this.#state = 'mixed';
   }
 
-  /** @param clogs so many of the batch's messages timed out that their retries could keep the relay busy for good */
-  noteBatch(clogs: boolean): void {
-    if (this.#state !== 'clear') this.#state = clogs ? 'clogged' : 'mixed';
+  /** @param timingOut so many of the batch's messages timed out that their retries could keep the relay busy for good */
+  noteBatch(timingOut: boolean): void {
+    if (this.#state !== 'clear') this.#state = timingOut ? 'timing-out' : 'mixed';
   }
 
   clear(): void {
@@ -33,7 +33,7 @@ export class Recovery {
   }
 
   /** Whether good messages may be stuck behind poison, after a session that ended with or without an outage. */
-  needsSifting(outage: boolean): boolean {
-    return this.#state === 'clogged' || (this.#state === 'mixed' && outage);
+  needsBypass(outage: boolean): boolean {
+    return this.#state === 'timing-out' || (this.#state === 'mixed' && outage);
   }
 }

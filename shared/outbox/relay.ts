@@ -4,9 +4,9 @@ import { defaults } from '../core/defaults.ts';
 import { GuardedPublisher } from '../publish/guarded.ts';
 import { BusyKeys } from './busy-keys.ts';
 import { type Lane, LaneSession } from './lane.ts';
-import { Pace } from './pace.ts';
 import { Recovery } from './recovery.ts';
 import type { RelayContext } from './relay-options.ts';
+import { SendTuner } from './send-tuner.ts';
 import type { LaneSurvey, Outage } from './store/store.ts';
 
 /** What one run of the relay did. */
@@ -117,7 +117,7 @@ class Relay {
             reason,
           }),
         ),
-        pace: new Pace(options),
+        tuner: new SendTuner(options),
         recovery: new Recovery(),
         busyKeys: new BusyKeys(),
         settleOptions: { leaseMs, afterSuccess, onFailedKey: options.onFailedKey(destination) },
@@ -191,7 +191,7 @@ class Relay {
 
 /** Publishes from one set of buckets. Returns how many outcomes it wrote. */
 async function drainLane(lane: Lane): Promise<number> {
-  const unusable = lane.pace.answeredAt === undefined ? await verify(lane, false) : undefined;
+  const unusable = lane.tuner.answeredAt === undefined ? await verify(lane, false) : undefined;
   if (unusable) {
     if (unusable !== 'untried') await lane.inTurn(() => markUnavailable(lane, unusable));
     return 0;
@@ -242,12 +242,12 @@ async function probeLane(lane: Lane): Promise<number> {
 
 /** If poison stopped the session, gets the good messages out before the destination counts as unavailable. */
 async function conclude(lane: Lane, session: LaneSession, outage: Outage | undefined): Promise<number> {
-  const poisoned = lane.recovery.needsSifting(outage !== undefined);
+  const poisoned = lane.recovery.needsBypass(outage !== undefined);
   if (poisoned) await session.release();
-  const sifting = poisoned ? await LaneSession.take(lane, defaults.buckets) : undefined;
-  const remaining = sifting ? await sifting.sift().finally(() => sifting.release()) : outage;
+  const bypass = poisoned ? await LaneSession.take(lane, defaults.buckets) : undefined;
+  const remaining = bypass ? await bypass.bypassPoison().finally(() => bypass.release()) : outage;
   if (outage && remaining) await markUnavailable(lane, remaining);
-  return session.settled + (sifting?.settled ?? 0);
+  return session.settled + (bypass?.settled ?? 0);
 }
 
 /** Puts existing Failed messages under the deployed `onFailedKey`. Buckets that are busy wait for the next sweep. */
@@ -296,6 +296,6 @@ async function markUnavailable(
 }
 
 /** Undefined once the run has no time for another call to this destination. */
-function callLimit({ pace, signal, deadline }: Lane) {
-  return signal.aborted ? undefined : pace.callLimit(deadline.remainingMs());
+function callLimit({ tuner, signal, deadline }: Lane) {
+  return signal.aborted ? undefined : tuner.callLimit(deadline.remainingMs());
 }

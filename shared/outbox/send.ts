@@ -17,7 +17,7 @@
  *
  * So an unanswered message uses up an attempt only if it fails both before and after another one passes. An outage
  * can't cause that, wherever it starts and ends. A shared call counts against a message only once all the others in it
- * have passed, because any of them may be poison. Until then the message is a *suspect*, and needs another turn.
+ * have passed, because any of them may be poison. Until then the message is *inconclusive*, and must be sent again.
  *
  * In every state, no call starts once the time is up or the broker reports a fault of the whole destination. A message
  * without an outcome stays due.
@@ -28,9 +28,9 @@ import { loopReason } from '../message/hops.ts';
 import { traced } from '../message/trace.ts';
 import type { CallLimit, GuardedPublisher } from '../publish/guarded.ts';
 import type { SendOutcome } from '../publish/publisher.ts';
-import type { Pace } from './pace.ts';
 import { type Parcel as Packable, packRounds } from './packing.ts';
 import type { Recovery } from './recovery.ts';
+import type { SendTuner } from './send-tuner.ts';
 import type { ClaimedOutboxMessage, OnFailedKey, Outage, Sample, Unpublished } from './store/store.ts';
 
 /** What became of a batch and of its control messages. */
@@ -39,7 +39,7 @@ export interface BatchOutcome {
   readonly failed: Unpublished[];
   readonly rejected: Unpublished[];
   /** The ids of messages that went unanswered alone for the first time, before another one passed. */
-  readonly suspects: string[];
+  readonly inconclusive: string[];
   /** Set if the destination is at fault, and not a message. */
   unavailable: Outage | undefined;
   /** Whether the batch went beyond SENDING. */
@@ -49,7 +49,7 @@ export interface BatchOutcome {
 /** How to send a batch. */
 export interface SendOptions {
   readonly publisher: GuardedPublisher;
-  readonly pace: Pace;
+  readonly tuner: SendTuner;
   readonly recovery: Recovery;
   readonly parallelism: number;
   readonly onFailedKey: OnFailedKey;
@@ -83,7 +83,7 @@ export class Sending {
     published: [],
     failed: [],
     rejected: [],
-    suspects: [],
+    inconclusive: [],
     unavailable: undefined,
     checked: false,
   };
@@ -102,10 +102,10 @@ export class Sending {
   async batch(messages: readonly ClaimedOutboxMessage[]): Promise<BatchOutcome> {
     await this.#sendAll(messages.flatMap((message) => this.#prepare(message)));
     // A broker that has not answered once in this run is most likely down. Leave it to the probes.
-    if (this.#unanswered.size > 0 && this.#options.pace.answeredAt !== undefined) {
+    if (this.#unanswered.size > 0 && this.#options.tuner.answeredAt !== undefined) {
       await this.#check();
       if (this.#isUp()) {
-        this.#options.recovery.suspectPoison();
+        this.#options.recovery.notePoison();
         const parcels = [...this.#unanswered.keys()];
         await this.#isolate(parcels.slice(0, -1), parcels.slice(-1));
       }
@@ -127,12 +127,12 @@ export class Sending {
 
   /** SENDING. */
   async #sendAll(parcels: readonly Parcel[]): Promise<void> {
-    const { publisher, parallelism, pace, sliceMs } = this.#options;
+    const { publisher, parallelism, tuner, sliceMs } = this.#options;
     const began = performance.now();
     for (const round of packRounds(parcels, publisher.limits)) {
       await inParallel(round, parallelism, async (call) => {
         if (this.#silence && this.#isOverdue(this.#silence.since)) return this.#stop(call);
-        if (this.#unanswered.size > 1 && pace.answeredAt === undefined) return this.#stop(call);
+        if (this.#unanswered.size > 1 && tuner.answeredAt === undefined) return this.#stop(call);
         await this.#call(call.filter(({ key }) => !this.#stoppedKeys.has(key)));
       });
       if (performance.now() - began > sliceMs) return;
@@ -182,7 +182,7 @@ export class Sending {
     for (const [parcel, { reason }] of twice) {
       const { message } = parcel;
       if (before.get(parcel)?.beside.some((other) => !passed.has(other.message.id))) {
-        if (this.#isUp()) this.#outcome.suspects.push(message.id);
+        if (this.#isUp()) this.#outcome.inconclusive.push(message.id);
         continue;
       }
       this.#outcome.failed.push({ message, reason: `${reason} (other messages passed)` });
@@ -217,7 +217,7 @@ export class Sending {
     const began = performance.now();
     const answer = await this.#publish(parcels, limit);
     const outcomes = Array.isArray(answer) ? answer : parcels.map(() => answer);
-    if (outcomes.some(isAnswer)) this.#options.pace.noteAnswer(began);
+    if (outcomes.some(isAnswer)) this.#options.tuner.noteAnswer(began);
     const alone = parcels.length === 1;
     if (!alone && !Array.isArray(answer) && isAnswer(answer)) {
       for (const parcel of parcels) await this.#call([parcel]);
@@ -228,7 +228,7 @@ export class Sending {
       this.#record(parcel.message, outcome);
       this.#unanswered.delete(parcel);
       if (outcome.kind !== 'unavailable' || outcome.laneWide) continue;
-      if (outcomes.some(isAnswer)) this.#options.recovery.suspectPoison();
+      if (outcomes.some(isAnswer)) this.#options.recovery.notePoison();
       const { reason } = outcome;
       const beside = outcomes.some(isAnswer) ? [] : parcels.filter((other) => other !== parcel);
       this.#unanswered.set(parcel, { reason, alone, beside });
@@ -263,17 +263,17 @@ export class Sending {
   }
 
   #callLimit() {
-    return this.#laneWide ? undefined : this.#options.pace.callLimit(this.#options.leftMs());
+    return this.#laneWide ? undefined : this.#options.tuner.callLimit(this.#options.leftMs());
   }
 
   /** Whether the broker has answered a call that began after the last unanswered one ended. */
   #isUp(): boolean {
-    return !this.#silence || (this.#options.pace.answeredAt ?? 0) >= this.#silence.until;
+    return !this.#silence || (this.#options.tuner.answeredAt ?? 0) >= this.#silence.until;
   }
 
   /** True once a state has waited through a timeout. It then starts no more calls, so the later states fit into the lease. */
   #isOverdue(began: number): boolean {
-    return performance.now() - began >= this.#options.pace.silenceMs / 2;
+    return performance.now() - began >= this.#options.tuner.silenceMs / 2;
   }
 }
 

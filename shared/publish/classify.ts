@@ -127,9 +127,9 @@ export function classifyError(error: unknown, subject: string): Failure {
   if (status === 413 || codes.some((code) => refused.has(code))) return { kind: 'rejected', reason };
   if (codes.some(isLaneWide) || [401, 404, 407, 429].includes(status))
     return { kind: 'unavailable', reason, laneWide: true };
-  const passing =
+  const temporary =
     codes.some((code) => broken.has(code) || denied.has(code)) || [403, 408, 409, 425].includes(status);
-  return { kind: status >= 400 && status < 500 && !passing ? 'failed' : 'unavailable', reason };
+  return { kind: status >= 400 && status < 500 && !temporary ? 'failed' : 'unavailable', reason };
 }
 
 /**

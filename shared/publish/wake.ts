@@ -1,5 +1,5 @@
 import type { Logger } from '../core/telemetry.ts';
-import type { Endpoint } from './patience.ts';
+import type { Endpoint } from './wake-waiter.ts';
 import { createSharedWaker, type SendWake, type SharedWaker, type Waker } from './waker.ts';
 
 /** How to reach a wake queue. */

@@ -4,7 +4,7 @@ import { errorText } from '../core/error-text.ts';
 import { type Logger, silent, type Telemetry } from '../core/telemetry.ts';
 import { waitBriefly } from '../core/time-limit.ts';
 import { parseObject } from '../message/envelope/json.ts';
-import { type Endpoint, Patience, waitForWake } from './patience.ts';
+import { type Endpoint, WakeWaiter, waitForWake } from './wake-waiter.ts';
 
 /** Sends a wake to a queue, delayed by a whole number of seconds. */
 export type SendWake = (body: string, delaySeconds: number) => Promise<void>;
@@ -26,7 +26,7 @@ export interface Waker {
 export interface WakerOptions {
   /** The time in which a process earns `EARNED_PER_WINDOW` wakes. @default 200 */
   readonly windowMs?: number;
-  /** The longest that the caller waits. The send continues after that. @default as `Patience` decides */
+  /** The longest that the caller waits. The send continues after that. @default as `WakeWaiter` decides */
   readonly timeoutMs?: number;
   /** Pass the same object for all queues of one endpoint. */
   readonly endpoint?: Endpoint;
@@ -83,19 +83,19 @@ export type SharedWaker = (logger: Logger | undefined) => Waker;
  */
 export function createSharedWaker(send: SendWake, options: WakerOptions): SharedWaker {
   const { windowMs = defaults.wakeWindowMs, timeoutMs } = options;
-  const patience = new Patience(options.endpoint);
+  const waiter = new WakeWaiter(options.endpoint);
   const latest: { trailing?: Sent; later?: Sent } = {};
   const spendCredit = createCredit(windowMs);
   let early: { readonly dueAt: number; readonly arrivesAt: number } | undefined;
 
   function waitFor(work: Promise<void>): Promise<void> {
-    return timeoutMs === undefined ? patience.wait(work) : waitBriefly(timeoutMs, work);
+    return timeoutMs === undefined ? waiter.wait(work) : waitBriefly(timeoutMs, work);
   }
 
   /** Resolves to whether the queue took the wake. */
   async function attempt(logger: Logger, delaySeconds: number, wakeHops: number): Promise<boolean> {
     try {
-      await patience.watch(send(wakeBody(wakeHops), delaySeconds));
+      await waiter.watch(send(wakeBody(wakeHops), delaySeconds));
       return true;
     } catch (error) {
       warnOfLoss(logger, error);
@@ -160,7 +160,7 @@ export function createSharedWaker(send: SendWake, options: WakerOptions): Shared
     if (early && early.dueAt <= dueAt + 1000 && early.arrivesAt > now + ARRIVING_MS) return;
     const seconds = Math.max(0, Math.ceil((dueAt - now) / 1000));
     const delaySeconds = seconds && (seconds % LATEST_SECONDS || LATEST_SECONDS);
-    await patience.watch(send(wakeBody(0, seconds > LATEST_SECONDS ? dueAt : undefined), delaySeconds));
+    await waiter.watch(send(wakeBody(0, seconds > LATEST_SECONDS ? dueAt : undefined), delaySeconds));
     early = { dueAt, arrivesAt: now + delaySeconds * 1000 };
   }
 

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { Rejected } from '../../../shared/core/errors.ts';
 import type { Failure } from '../../../shared/core/failure.ts';
 import type { OutgoingMessage } from '../../../shared/message/message.ts';
-import { Pace } from '../../../shared/outbox/pace.ts';
 import { Recovery } from '../../../shared/outbox/recovery.ts';
 import { relayDefaults } from '../../../shared/outbox/relay-options.ts';
 import { Sending, type SendOptions } from '../../../shared/outbox/send.ts';
+import { SendTuner } from '../../../shared/outbox/send-tuner.ts';
 import type { ClaimedOutboxMessage } from '../../../shared/outbox/store/store.ts';
 import { GuardedPublisher } from '../../../shared/publish/guarded.ts';
 import type { Publisher, SendOutcome } from '../../../shared/publish/publisher.ts';
@@ -49,7 +49,7 @@ async function sendBatch(
   const breaches: string[] = [];
   const outcome = await new Sending({
     publisher: new GuardedPublisher(publisher, (reason) => breaches.push(reason)),
-    pace: new Pace(relayDefaults),
+    tuner: new SendTuner(relayDefaults),
     recovery: new Recovery(),
     sliceMs: relayDefaults.sliceMs,
     parallelism: 2,
@@ -319,7 +319,7 @@ describe('time', () => {
     const { publisher } = broker(allPublished);
     const stuck: Publisher = { ...publisher, send: () => new Promise(() => undefined) };
     const outcome = await sendBatch(messages(1), stuck, {
-      pace: new Pace({ ...relayDefaults, sendTimeoutMs: 30 }),
+      tuner: new SendTuner({ ...relayDefaults, sendTimeoutMs: 30 }),
       recovery: new Recovery(),
       sliceMs: relayDefaults.sliceMs,
     });

@@ -12,7 +12,7 @@ export function trustMs(leaseMs: number): number {
 }
 
 /** What one run of the relay has learned about a destination's speed, and the limits that follow from it. */
-export class Pace {
+export class SendTuner {
   /** A broker that stays silent this long counts as down. A call that we cut short sooner does not. */
   readonly silenceMs: number;
   /** A session's first read takes only enough to fill the calls in flight, because nothing is sent until it returns. */

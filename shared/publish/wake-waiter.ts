@@ -23,7 +23,7 @@ export interface Endpoint {
  * and again once its idle socket has expired. A sick queue gets one long wait, and only brief ones after.
  * For a minute, so do the other queues of its endpoint: two long waits in a row would use up Lambda's default timeout.
  */
-export class Patience {
+export class WakeWaiter {
   /** A queue is `sick` from a failed or unanswered wake until its next answer. The instant is when that wake was sent. */
   #queue: 'sick' | Instant | undefined;
   readonly #endpoint: Endpoint;
