@@ -3,17 +3,20 @@ import type { ClaimedOutboxMessage, ReadRequest, ReadResult } from './store/stor
 
 /** A key with this many messages in one read counts as busy. */
 const BUSY_MESSAGES = 4;
-/** A search is followed by a rest this many times as long, so a huge backlog costs only a small part of the time. */
+/** After a search, no other starts for this many times its duration. So searches take about 2 % of the relay's time. */
 const REST_FACTOR = 50;
 
 /**
- * A bucket is read in sequence order, and a key's messages are sent one at a time. So one key's backlog would hold up
+ * A bucket is read in sequence order, and a key's messages are sent one at a time. So one key's backlog would delay
  * everything behind it in its bucket. This finds those messages. No index skips a key, so a search scans the backlog.
  */
 export class BusyKeys {
   #rest = Deadline.in(0);
 
-  /** Adds the first messages of other keys, and those without a key, to a read made while nothing was under way. */
+  /**
+   * If `found` has a busy key, adds the first messages of other keys, and messages without a key. Call it only while no
+   * batch is being sent or settled, or the search would return that batch's messages again.
+   */
   async addOtherKeys(
     found: ReadResult,
     read: (request: Partial<ReadRequest>) => Promise<ReadResult>,

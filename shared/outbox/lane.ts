@@ -2,17 +2,17 @@
  * A `LaneSession` is one lease on some buckets of a lane, from taking it to releasing it.
  *
  *   PROBING    The destination is unavailable. One message is on the wire, and nothing else is under way.
- *      │       If it passes, the messages that earlier probes tried get another turn. If not: RELEASED.
+ *      │       If it passes, the messages that earlier probes tried are sent again. If not: RELEASED.
  *      ▼
  *   FLOWING    Up to three batches are under way: one being read, one on the wire, one being settled.
  *    │   ▲     A read leaves out the other two by id. A session on an available destination starts here.
  *    │   │
  *    ▼   │ a fresh read, with nothing left out
- *   FLUSHING   A message was not published, so the batch read ahead may hold later messages of its key.
+ *   FLUSHING   A message was not published, so the batch read ahead may contain later messages of its key.
  *      │       Nothing is on the wire. The session waits for the settle and drops what it read ahead.
  *      │       Then the batch's inconclusive messages are sent again, under the extended lease.
  *      ▼
- *   RELEASED   Reached when the buckets are empty, the slice or the time is up, a bucket is lost, the destination
+ *   RELEASED   Reached when the buckets are empty, `sliceMs` or the time is up, a bucket is lost, the destination
  *              is unavailable or the database fails. Reads and settles under way finish first.
  *
  *   BYPASSING  A session of its own, when poison has stopped one of the above. It sends each due message once, alone,
@@ -53,7 +53,7 @@ export interface Lane extends RelayContext {
   readonly settleOptions: SettleOptions;
   /** This lane's current share of `options.maxBytes`. */
   maxBytes(): number;
-  /** Runs the first statement of a visit, after those of the visits that began earlier. */
+  /** Runs the statement that begins work on this lane. All lanes share one queue for these statements. */
   inTurn<T>(work: () => Promise<T>): Promise<T>;
 }
 
@@ -67,6 +67,7 @@ export class LaneSession {
   settled = 0;
   readonly #lane: Lane;
   readonly #lease: LaneLease;
+  /** Until then, no other relay can have taken the buckets. */
   #trusted: Deadline;
   #released = false;
   #pendingRead: Promise<ReadResult> | undefined;
@@ -90,7 +91,7 @@ export class LaneSession {
   async probe(probe: Probe): Promise<Outage | 'passed' | 'untried'> {
     const message =
       (await this.#readOne({ probe, ...(await this.#whereToProbe(probe)), except: probe.tried })) ??
-      // All were tried. Chance alone could pick the same poison again and again.
+      // No untried message was found, so repeat one. Avoid the latest, or chance could pick the same poison each time.
       (await this.#readOne({ probe, sample: 'random', except: probe.tried.slice(-1) })) ??
       (await this.#readOne({ probe, sample: 'random' }));
     if (!message) return 'untried';
@@ -114,7 +115,10 @@ export class LaneSession {
     return { sample: 'oldest', from: bisect(await end('oldest'), await end('newest'), failures / 4) };
   }
 
-  /** Resends the messages of failed probes, or a batch's inconclusive ones. The destination is up, so a failure is now their own. */
+  /**
+   * Resends the messages of failed probes, or a batch's inconclusive messages. The broker has accepted another message
+   * since they failed, so a new failure can use up an attempt.
+   */
   async retry(tried: readonly string[], of: 'probes' | 'batch'): Promise<Outage | undefined> {
     this.#lane.recovery.notePoison();
     const { messages } = await this.#read({ only: tried, limit: tried.length });
@@ -128,7 +132,10 @@ export class LaneSession {
     return outcome.unavailable;
   }
 
-  /** Since a probe, an operator may have replayed or requeued earlier messages of its key. A sample finds the first. */
+  /**
+   * Whether a probe message is still the first of its key. An operator may have replayed or requeued earlier ones since
+   * the probe. A sample that starts at this message then returns the earliest of those instead.
+   */
   async #leadsItsKey({ id, partitionKey, sequence }: ClaimedOutboxMessage): Promise<boolean> {
     if (!partitionKey || sequence === null) return true;
     return (await this.#readOne({ sample: 'oldest', from: sequence }))?.id === id;
@@ -167,7 +174,7 @@ export class LaneSession {
    */
   async bypassPoison(): Promise<Outage | undefined> {
     const { options, publisher, recovery } = this.#lane;
-    // As many messages in flight as usual, only in more calls.
+    // Each message gets its own call, so it takes more calls to keep the usual number of messages in flight.
     const limit = options.parallelism * Math.min(10, publisher.limits.entries);
     const end = Deadline.in(BYPASS_MS);
     const except: string[] = [];

@@ -1,13 +1,14 @@
 /**
  * What one run of the relay knows about poison in a lane. Poison is a message that makes the broker fail or hang.
  *
- * | state     | what the relay has seen                                   | when a session stops                    |
- * |-----------|-----------------------------------------------------------|-----------------------------------------|
- * | `clear`   | no sign of poison                                         | unanswered messages mean an outage      |
- * | `mixed`   | a message passed after, or beside, unanswered ones        | bypass first, if messages went unanswered |
- * | `timing-out` | as `mixed`, and the last batch's timeouts took every slot | stop now, and bypass                      |
+ * | state        | what the relay has seen                       | what it does                                    |
+ * |--------------|-----------------------------------------------|-------------------------------------------------|
+ * | `clear`      | no sign of poison                             | takes unanswered messages for an outage         |
+ * | `mixed`      | a message passed while others went unanswered | bypasses the poison before it reports an outage |
+ * | `timing-out` | as `mixed`, and timeouts took up every call   | ends the session now, and bypasses the poison   |
  *
- * A bypass returns the lane to `clear`. So does a fault of the whole destination, which explains the silence.
+ * A bypass sends each due message alone, and skips those that go unanswered (`LaneSession.bypassPoison`). It returns
+ * the lane to `clear`. So does a fault of the whole destination, because that explains the unanswered messages.
  */
 export class Recovery {
   /** The sequence of the probe message that passed. Good messages are likely to stand around it. */
@@ -23,7 +24,7 @@ export class Recovery {
     this.#state = 'mixed';
   }
 
-  /** @param timingOut so many of the batch's messages timed out that their retries could keep the relay busy for good */
+  /** @param timingOut so many of the batch's messages timed out that their retries could keep the relay busy for ever */
   noteBatch(timingOut: boolean): void {
     if (this.#state !== 'clear') this.#state = timingOut ? 'timing-out' : 'mixed';
   }

@@ -21,7 +21,7 @@ export interface RelayReport {
 
 /** While one destination keeps the relay waiting, it looks this often for work in the others. */
 const BUSY_POLL_MS = 250;
-/** A long run repeats its housekeeping this often. */
+/** A long run repeats its housekeeping this often: it records its cycle, and checks Failed messages' `onFailedKey`. */
 const CYCLE_MS = 30_000;
 
 /**
@@ -32,7 +32,10 @@ export function runRelay(context: RelayContext): Promise<RelayReport> {
   return new Relay(context).run();
 }
 
-/** Surveys the lanes and starts a visit to each one that has work. No visit waits for another's broker. */
+/**
+ * Surveys the lanes and starts a *visit* to each one that has work. A visit publishes from one set of buckets, probes
+ * the destination, or applies `onFailedKey`. Visits run side by side, so none waits for another's broker.
+ */
 class Relay {
   readonly #context: RelayContext;
   readonly #lanes = new Map<string, Lane>();
@@ -53,7 +56,8 @@ class Relay {
     const lanes = await this.#work().finally(() => Promise.all(this.#visits.values()));
     await this.#recordCycle();
     const waits = lanes.flatMap(({ found }) => found.nextDueSeconds ?? []);
-    // A lease that kept us out may have ended before the last survey, and an operator's command need not send a wake.
+    // Messages are still due, so ask for another run within one lease's duration. An operator's command may have leased
+    // their buckets and released them since. The survey then reports no lease to wait for, and no wake may be coming.
     if (lanes.some(({ found }) => found.state !== 'idle')) waits.push(this.#context.options.leaseMs / 1000);
     return {
       settled: this.#settled,
@@ -62,7 +66,10 @@ class Relay {
     };
   }
 
-  /** Returns the last survey, which starts after every lease is released. So it sees what other relays had to skip. */
+  /**
+   * Surveys and visits until the run ends, and returns the last survey. That survey starts after this relay has released
+   * its leases, so it sees the messages that other relays skipped because of those leases.
+   */
   async #work() {
     const { options, signal, deadline, woken } = this.#context;
     let cycle = Deadline.in(CYCLE_MS);
@@ -129,8 +136,9 @@ class Relay {
   }
 
   /**
-   * Visits begin one at a time, each behind the statements of those under way. So the database's speed limits how many
-   * run at once, and a thousand busy lanes don't time out waiting for a connection. A failure also fails later turns.
+   * Runs the visits' first statements one at a time. Each also waits for a connection behind the visits under way, so
+   * visits begin only as fast as the database can serve them. Otherwise a thousand busy lanes would time out in the pool.
+   * If one of these statements fails, all later ones reject with its error and never run, because the run is ending.
    */
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     const turn = this.#lastTurn.then(work);
@@ -175,7 +183,7 @@ class Relay {
     await promise;
     clearTimeout(timer);
     signal.removeEventListener('abort', stopWaiting);
-    // A survey costs as much as there are lanes, and any visit that it started would only join the queue.
+    // Let the queued visits begin before the next survey. It reads every lane, and its visits would only queue too.
     await Promise.allSettled([this.#lastTurn]);
   }
 
@@ -197,7 +205,7 @@ async function drainLane(lane: Lane): Promise<number> {
     return 0;
   }
   const limit = lane.options.buckets;
-  // Some buckets may hold nothing but rows to park. The others must still get their turn.
+  // A session settles nothing if its buckets contain only rows to park. Go on to the next buckets in that case.
   for (let seen = 0; seen < defaults.buckets && callLimit(lane); seen += limit) {
     const session = await lane.inTurn(async () => callLimit(lane) && (await LaneSession.take(lane, limit)));
     if (!session) break;

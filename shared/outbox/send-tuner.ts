@@ -11,7 +11,7 @@ export function trustMs(leaseMs: number): number {
   return leaseMs - Math.min(2_000, leaseMs / 5);
 }
 
-/** What one run of the relay has learned about a destination's speed, and the limits that follow from it. */
+/** Measures a destination's speed during one run of the relay, and sets the batch size and the calls' time limits. */
 export class SendTuner {
   /** A broker that stays silent this long counts as down. A call that we cut short sooner does not. */
   readonly silenceMs: number;
@@ -45,7 +45,7 @@ export class SendTuner {
 
   noteCleanBatch(messages: number, ms: number): void {
     const fitting = Math.min(LARGEST_BATCH, Math.round((messages * BATCH_MS) / ms));
-    // Whole waves of calls, so that the last wave does not leave slots empty.
+    // A wave is enough messages to fill all parallel calls once. A partial wave would take as long as a full one.
     const waves = Math.max(1, Math.floor(fitting / this.firstBatchSize));
     this.batchSize = this.#options.batchSize ?? waves * this.firstBatchSize;
   }

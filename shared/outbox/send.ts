@@ -17,7 +17,7 @@
  *
  * So an unanswered message uses up an attempt only if it fails both before and after another one passes. An outage
  * can't cause that, wherever it starts and ends. A shared call counts against a message only once all the others in it
- * have passed, because any of them may be poison. Until then the message is *inconclusive*, and must be sent again.
+ * have passed, because any of them may be poison. Until then the message is *inconclusive*, and is sent again.
  *
  * In every state, no call starts once the time is up or the broker reports a fault of the whole destination. A message
  * without an outcome stays due.
@@ -38,7 +38,7 @@ export interface BatchOutcome {
   readonly published: ClaimedOutboxMessage[];
   readonly failed: Unpublished[];
   readonly rejected: Unpublished[];
-  /** The ids of messages that went unanswered alone for the first time, before another one passed. */
+  /** The ids of messages that went unanswered in a shared call, and then alone. One more send must decide each. */
   readonly inconclusive: string[];
   /** Set if the destination is at fault, and not a message. */
   unavailable: Outage | undefined;
@@ -54,7 +54,7 @@ export interface SendOptions {
   readonly parallelism: number;
   readonly onFailedKey: OnFailedKey;
   readonly maxHops: number;
-  /** A batch starts no further round after this long, so that a busy key does not keep its buckets waiting. */
+  /** A batch starts no further round after this long, so that a busy key does not delay the other keys. */
   readonly sliceMs: number;
   /** The time left for calls. */
   readonly leftMs: () => number;
@@ -73,7 +73,7 @@ interface Unanswered {
   readonly beside: readonly Parcel[];
 }
 
-/** Where a check takes its control messages from, in turn. One is not enough, because it may be poison too. */
+/** Where a check takes its control messages from, in this order. One is not enough, because it may be poison too. */
 const CONTROLS = ['newest', 'last of batch', 'oldest', 'first of batch', 'random'] as const;
 
 /** One batch on its way to the broker. Call one of the three public methods, once. */
@@ -119,7 +119,10 @@ export class Sending {
     return this.#finish();
   }
 
-  /** Starts at ISOLATING, with messages that were unanswered alone before another passed. Each must be the first of its key. */
+  /**
+   * Starts at ISOLATING. Each message must be the first of its key. It must have gone unanswered in a call of its own,
+   * and another message must have passed since then.
+   */
   async again(messages: readonly ClaimedOutboxMessage[]): Promise<BatchOutcome> {
     await this.#isolate(messages.flatMap((message) => this.#prepare(message)));
     return this.#finish();
@@ -139,7 +142,7 @@ export class Sending {
     }
   }
 
-  /** CHECKING. Returns whether the destination is up, or has no other message to show it with. */
+  /** CHECKING. Returns true if the destination is up, or if there is no control message to test it with. */
   async #check(): Promise<boolean> {
     this.#outcome.checked = true;
     const began = performance.now();
@@ -271,7 +274,10 @@ export class Sending {
     return !this.#silence || (this.#options.tuner.answeredAt ?? 0) >= this.#silence.until;
   }
 
-  /** True once a state has waited through a timeout. It then starts no more calls, so the later states fit into the lease. */
+  /**
+   * Whether a state has lasted so long that one of its calls has probably timed out. The state then starts no more
+   * calls, so that the later states still fit into the lease.
+   */
   #isOverdue(began: number): boolean {
     return performance.now() - began >= this.#options.tuner.silenceMs / 2;
   }

@@ -5,7 +5,7 @@ import { IDLE_SOCKET_MS } from './sockets.ts';
 
 /** The long wait. Code without Lambda's context cannot cut it short, so it is half of Lambda's default timeout. */
 const COLD_MS = 1_500;
-/** After a long wait without an answer, the endpoint gets no other for this long. */
+/** After a long wait without an answer, the endpoint gets only brief waits for this long. */
 const GAVE_UP_MS = 60_000;
 
 /** The long waits that are under way in this process. */
@@ -18,29 +18,32 @@ export interface Endpoint {
 }
 
 /**
- * Decides how long a caller waits for a wake. Lambda freezes a send that has not finished, and a small function needs
- * longer to open a connection than a response should wait for a sick queue. So the wait is long for a queue's first wake,
- * and again once its idle socket has expired. A sick queue gets one long wait, and only brief ones after.
- * For a minute, so do the other queues of its endpoint: two long waits in a row would use up Lambda's default timeout.
+ * Waits for one queue's wakes to be sent, because Lambda freezes a send that has not finished.
+ *
+ * The wait is normally brief, so that a failing queue does not delay the caller's response. But a small function needs
+ * longer than that to open a connection. So the wait is long for the first wake, and after the idle socket has expired.
+ *
+ * If a long wait ends without an answer, the queue gets only brief waits until it answers. The other queues of its
+ * endpoint get brief waits for a minute, because two long waits in a row would use up Lambda's default timeout.
  */
 export class WakeWaiter {
-  /** A queue is `sick` from a failed or unanswered wake until its next answer. The instant is when that wake was sent. */
-  #queue: 'sick' | Instant | undefined;
+  /** When the last answered wake was sent, or `failing` if a wake has failed or gone unanswered since then. */
+  #queue: 'failing' | Instant | undefined;
   readonly #endpoint: Endpoint;
 
   constructor(endpoint: Endpoint = {}) {
     this.#endpoint = endpoint;
   }
 
-  /** Follows a send, and passes its result on. */
+  /** Records whether the queue answered a send. Rejects if the send does. */
   async watch(sent: Promise<void>): Promise<void> {
-    // An answer may only be read after a freeze, when its connection is gone.
+    // Count the socket's idle time from the send. After a freeze, we may read an answer whose connection is long gone.
     const sentAt = instant();
     try {
       await sent;
       this.#queue = sentAt;
     } catch (error) {
-      this.#queue = 'sick';
+      this.#queue = 'failing';
       throw error;
     }
   }
@@ -49,7 +52,7 @@ export class WakeWaiter {
   async wait(work: Promise<void>): Promise<void> {
     const before = this.#queue;
     const cold =
-      before !== 'sick' && isOlder(before, IDLE_SOCKET_MS) && isOlder(this.#endpoint.gaveUpAt, GAVE_UP_MS);
+      before !== 'failing' && isOlder(before, IDLE_SOCKET_MS) && isOlder(this.#endpoint.gaveUpAt, GAVE_UP_MS);
     let finished = false;
     const waiting = waitBriefly(
       cold ? COLD_MS : defaults.wakeTimeoutMs,
@@ -61,7 +64,7 @@ export class WakeWaiter {
     await waiting;
     coldWaits.delete(waiting);
     if (finished || this.#queue !== before) return;
-    this.#queue = 'sick';
+    this.#queue = 'failing';
     if (cold) this.#endpoint.gaveUpAt = instant();
   }
 }
@@ -70,7 +73,10 @@ function isOlder(at: Instant | undefined, ms: number): boolean {
   return at === undefined || since(at) > ms;
 }
 
-/** Waits briefly for a wake that may be the application's own. If a waker is behind it, it waits as long as that does. */
+/**
+ * Waits briefly for a `wake` function, which the application may have supplied. That function may call one of our
+ * wakers, so this keeps waiting while a `WakeWaiter` is in a long wait.
+ */
 export async function waitForWake(sent: Promise<void>): Promise<void> {
   await waitBriefly(defaults.wakeTimeoutMs, sent);
   if (coldWaits.size === 0) return;

@@ -1,3 +1,11 @@
+/**
+ * Sends wakes to one queue, and leaves out those that an earlier wake makes needless.
+ *
+ * - A *trailing wake* is delayed by one second, so that the commits of that second can share it.
+ * - An *early wake* is for work that is due later than SQS can delay a message. It carries the due time, and the worker
+ *   that receives it only sends it on.
+ * - A *chain* is a series of runs in which each wakes the next. `wakeHops` counts its wakes without progress.
+ */
 import { Deadline, instant, since } from '../core/deadline.ts';
 import { defaults } from '../core/defaults.ts';
 import { errorText } from '../core/error-text.ts';
@@ -18,7 +26,7 @@ export interface Waker {
   wake(wakeHops?: number): Promise<void>;
   /** Wakes later. For anything more than 15 minutes away, it sends an early wake, which the worker passes on. */
   wakeIn(seconds: number, wakeHops?: number): Promise<void>;
-  /** Sends an early wake on. Unlike the others, it waits for the queue and can reject: no later run would repeat it. */
+  /** Sends an early wake on. No later run would repeat it, so this waits for the queue, and rejects if the send fails. */
   passOn(dueAt: number): Promise<void>;
 }
 
@@ -36,14 +44,20 @@ export interface WakerOptions {
 export const LATEST_SECONDS = 900;
 /** The shortest delay that SQS allows. */
 const TRAILING_SECONDS = 1;
-/** A trailing wake serves the commits of this long, so it cannot arrive before the last of them. */
+/** Commits share a trailing wake for this long after it is sent. That is less than its delay, so it arrives after them. */
 const SHARED_MS = 800;
 /** The wakes that a process may send at once. */
 const BURST = 20;
-/** 13 a second by default. A credit that only grows as fast as commits arrive, say 10 a second, keeps running out. */
+/**
+ * The credit for immediate wakes grows by this much in each window: 13 a second by default. That is meant for 10 commits
+ * a second. Commits arrive unevenly, so a credit that grew at exactly their rate would keep running out.
+ */
 const EARNED_PER_WINDOW = 2.6;
 
-/** An early wake that arrives within this time may be the very one that is being passed on. */
+/**
+ * `passOn` relies on a wake that it sent before only if that wake is still at least this far from arriving. A closer one
+ * may have arrived already, and be the wake that it is asked to pass on. So it sends a new one.
+ */
 const ARRIVING_MS = 5_000;
 
 /** What a wake says. */
@@ -128,7 +142,7 @@ export function createSharedWaker(send: SendWake, options: WakerOptions): Shared
   }
 
   function wake(logger: Logger, wakeHops = 0): Promise<void> {
-    // Without a pause between them, runs that meet a locked message would reach their hop limit before it is free.
+    // Delay a chain that makes no progress. If a message is locked, it would reach `maxWakeHops` before the lock ends.
     const atOnce = wakeHops <= 1 && spendCredit();
     return waitFor(atOnce ? attempt(logger, 0, wakeHops).then(() => undefined) : trail(logger, wakeHops));
   }
@@ -144,16 +158,18 @@ export function createSharedWaker(send: SendWake, options: WakerOptions): Shared
     const { later } = latest;
     const lateMs =
       later && later.wakeHops <= wakeHops ? later.arrivesAt - Date.now() - delaySeconds * 1000 : -1;
-    // Chains at their limit go on while the fault lasts, and every sweep or commit starts another. So they must merge.
+    // A chain that has reached `maxWakeHops` goes on slowly until the fault ends, and every sweep or commit starts a new
+    // chain. To keep them from piling up, send nothing if a wake is already on its way and arrives soon enough.
     const merges = wakeHops >= defaults.maxWakeHops && later !== undefined && later.arrivesAt > Date.now();
     if (merges && later.arrivesAt <= Date.now() + delaySeconds * 1000) return;
-    // An earlier wake that arrives up to a second later is good enough.
+    // A wake that is already on its way is good enough if it arrives within a second after the wanted time.
     if (lateMs < 0 || lateMs >= 1000) await waitFor(start(logger, 'later', delaySeconds, wakeHops));
   }
 
   /**
-   * Every run ends with a wake for the next due time, so early wakes must merge or they would pile up. The odd part of
-   * the wait comes first. All wakes for one time then arrive together, and a process sends on only one of them.
+   * Every run ends with a wake for the next due time, so early wakes must merge or they would pile up. A wait is split
+   * into steps of 15 minutes, with the remainder first: 40 minutes become 10, 15 and 15. All wakes for one due time then
+   * arrive together, however far apart they were sent, and a process sends on only one of them.
    */
   async function passOn(dueAt: number): Promise<void> {
     const now = Date.now();

@@ -103,7 +103,7 @@ export function outboxStore(engine: OutboxEngine, exclusive: Exclusive = new Exc
       const { messages, blocked } = sortOut(lease.destination, rows);
       const more = full || messages.length < rows.length;
       if (blocked.length === 0) return { messages, more };
-      // A concurrent settle would not see the newly parked rows, and could leave them parked behind nothing.
+      // Never park during a settle. It could end the message that these rows wait for, and not see them to unpark them.
       const parked = await exclusive.run(lease.token, () => reads.park(lease, byBucket(blocked)));
       if (messages.length > 0 || parked === 0 || parking.remainingMs() <= 0) return { messages, more };
     }

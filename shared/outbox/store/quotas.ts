@@ -38,7 +38,8 @@ export class Quotas {
 
 /**
  * Drops the rows that could pass an unread row of their key. A quota applies to new rows and to due retries separately.
- * So beyond it, a read can hold a retry without the replayed or requeued rows in front of it. The next read has both.
+ * So a read can return a retry, although the quota cut off earlier rows of its key that were replayed or requeued.
+ * Such a retry stays due, and a later read returns it behind those rows.
  */
 export function withoutOvertakers(
   rows: readonly DriverRow[],

@@ -5,7 +5,7 @@ import { asClaimed, type ClaimedOutboxMessage, type LaneSurvey } from './store.t
 /** Counts an operator's requeues. It is stored with the headers, but not published. */
 const REPLAY = 'relaybox-replay';
 
-/** A symbol, so that it stays out of the port and still survives a copy of the message. */
+/** The mark that `mayHaveFollowers` reads. A symbol stays out of the public type, and still survives `{ ...message }`. */
 const followed: unique symbol = Symbol('its key has waiting or parked rows');
 
 /** Whether ending this message may unpark others. */

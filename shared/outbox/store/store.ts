@@ -33,7 +33,7 @@ export interface LaneSurvey {
   readonly state: 'ready' | 'probe' | 'idle';
   /** Seconds until a retry, a probe, or the end of a pause or of another worker's lease. Undefined if nothing waits. */
   readonly nextDueSeconds: number | undefined;
-  /** The policies that the lane's keyed Failed messages are under. Empty unless the survey asked for `failedKeys`. */
+  /** The `onFailedKey` values stored on the lane's Failed messages. Empty unless the survey asked for `failedKeys`. */
   readonly failedKeys: readonly OnFailedKey[];
 }
 
@@ -70,8 +70,8 @@ export interface ReadRequest {
   /** Read only these ids, if they are due. */
   readonly only?: readonly string[];
   /**
-   * Pick due messages from either end of the lane, or from anywhere. A keyed message stands for the
-   * first message of its key, so a sample never breaks order. It leaves out the whole key of each id in `except`.
+   * Pick due messages from either end of the lane, or from anywhere. If the pick has a key, the read returns that
+   * key's first message instead, so a sample never breaks order. It leaves out the whole key of each id in `except`.
    */
   readonly sample?: Sample;
   /** Starts a sample at this sequence instead of at an end: `oldest` goes up from it, and `newest` goes down. */
@@ -179,7 +179,7 @@ export interface OutboxStore
   /** Writes the outcomes and extends the lease, in the buckets that the token still holds. */
   settle(lease: LaneLease, settlement: Settlement, options: SettleOptions): Promise<SettleResult>;
 
-  /** Puts a batch of the leased buckets' keyed Failed messages under `onFailedKey`. Returns how many changed. */
+  /** Applies `onFailedKey` to some of the keyed Failed messages in the leased buckets. Returns how many changed. */
   applyKeyPolicy?(lease: LaneLease, options: SettleOptions): Promise<number>;
 
   /** Frees the buckets that the token still holds. */
