@@ -5,8 +5,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { idleCost, type Resources } from '../infra/cost/idle.ts';
-import { costTable } from '../infra/cost/table.ts';
+import { idleCost, type Resources } from './cost/idle.ts';
+import { costTable } from './cost/table.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { ROUTES, type Route, usageOf } from '../../infra/cost/counts.ts';
+import { ROUTES, type Route, usageOf } from '../../scripts/cost/counts.ts';
 import { createMigratedDatabase } from '../support/migrated.ts';
 import type { Load } from './everyday/measurements.ts';
 import { inThread } from './everyday/thread.ts';

@@ -17,7 +17,7 @@ const options = new Command('npm run bench --')
   )
   .addOption(new Option('--only <name...>', 'run only these scenarios').choices(scenarios))
   .option('--quick', 'run one round at a tenth of the size, and ignore missed goals')
-  .option('--docs', 'write the figures in the docs, and the counts in infra/cost/')
+  .option('--docs', 'write the figures in the docs, and the counts in scripts/cost/')
   .option('--json', 'print the JSON line', true)
   .parse()
   .opts<{ only?: string[]; quick?: true; docs?: true }>();

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
-import type { Counts } from '../../infra/cost/counts.ts';
+import type { Counts } from '../../scripts/cost/counts.ts';
 
 const root = new URL('../../', import.meta.url);
 
@@ -146,8 +146,8 @@ export async function writeBursts({ bursts }: Report): Promise<void> {
 
 /** The cost test makes every table that comes from the counts, and holds the docs to them afterwards. */
 async function writeCounts(counts: Counts): Promise<void> {
-  await writeFile(new URL('infra/cost/counts.json', root), `${JSON.stringify(counts, null, 2)}\n`);
-  const update = ['node_modules/vitest/vitest.mjs', 'run', 'test/infra/cost.cdk.test.ts', '--update'];
+  await writeFile(new URL('scripts/cost/counts.json', root), `${JSON.stringify(counts, null, 2)}\n`);
+  const update = ['node_modules/vitest/vitest.mjs', 'run', 'test/scripts/cost.cdk.test.ts', '--update'];
   execFileSync(process.execPath, update, { cwd: root, stdio: ['ignore', process.stderr, process.stderr] });
 }
 

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import type { Counts } from '../../infra/cost/counts.ts';
+import type { Counts } from '../../scripts/cost/counts.ts';
 import { type Burden, type BurstRow, type Figure, type Goal, shown } from './report.ts';
 import { type Bench, median, type Network, type Scenario } from './scenario.ts';
 import type { BenchServer } from './server.ts';

@@ -1,5 +1,5 @@
 import pg from 'pg';
-import type { Counts } from '../../infra/cost/counts.ts';
+import type { Counts } from '../../scripts/cost/counts.ts';
 import type { Burden, BurstRow, Table } from './report.ts';
 
 /** Every file in `scenarios/` exports one of these as `scenario`. The file's name is what `--only` takes. */

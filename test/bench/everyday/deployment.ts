@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { compileFunction } from 'node:vm';
 import { build } from 'esbuild';
 import pg from 'pg';
-import type { Route } from '../../../infra/cost/counts.ts';
+import type { Route } from '../../../scripts/cost/counts.ts';
 import { defaults } from '../../../shared/core/defaults.ts';
 import { checkEffects, createEffects, type Numbered, statementPerMessage } from '../contenders/effects.ts';
 import { payload, upTo } from '../scenario.ts';

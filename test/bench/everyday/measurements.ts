@@ -1,6 +1,6 @@
 // Each of these deploys a route, so each needs a thread of its own: call it through `inThread`.
 import { hash } from 'node:crypto';
-import type { Route, Usage } from '../../../infra/cost/counts.ts';
+import type { Route, Usage } from '../../../scripts/cost/counts.ts';
 import type { Burst, BurstResult } from '../report.ts';
 import { logPosition, upTo } from '../scenario.ts';
 import { deploy } from './deployment.ts';

@@ -1,4 +1,4 @@
-import type { Route } from '../../../infra/cost/counts.ts';
+import type { Route } from '../../../scripts/cost/counts.ts';
 import type { InvocationContext } from '../../../shared/lambda/runtime/invocation.ts';
 
 export type FunctionName = 'producer' | 'importer' | 'relay' | 'ingest' | 'handler' | 'consumer' | 'maintain';

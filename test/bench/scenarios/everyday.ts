@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os';
-import { type Counts, ROUTES, usageOf } from '../../../infra/cost/counts.ts';
+import { type Counts, ROUTES, usageOf } from '../../../scripts/cost/counts.ts';
 import { inParallel } from '../../../shared/core/parallel.ts';
 import type { Load } from '../everyday/measurements.ts';
 import { inThread } from '../everyday/thread.ts';

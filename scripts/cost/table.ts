@@ -1,4 +1,4 @@
-import { sum } from '../checks/finding.ts';
+import { sum } from '../../infra/checks/finding.ts';
 import type { CostPart } from './idle.ts';
 
 /** The estimate as a Markdown table, with a total. */

@@ -1,4 +1,4 @@
-import { sum } from '../checks/finding.ts';
+import { sum } from '../../infra/checks/finding.ts';
 import { type Route, type Usage, usageOf } from './counts.ts';
 import { type CostPart, LAMBDA_LOG_BYTES } from './idle.ts';
 import { prices } from './prices.ts';

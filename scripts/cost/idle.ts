@@ -1,9 +1,9 @@
+import { sum } from '../../infra/checks/finding.ts';
+import { awakeShare } from '../../infra/checks/pause.ts';
+import { PAUSES_AFTER_SECONDS } from '../../infra/constructs/database-limits.ts';
+import { at as field, list } from '../../infra/facts/template.ts';
 import { essentialMetrics } from '../../shared/core/telemetry.ts';
 import { amount, plural } from '../../shared/operations/format.ts';
-import { sum } from '../checks/finding.ts';
-import { awakeShare } from '../checks/pause.ts';
-import { PAUSES_AFTER_SECONDS } from '../constructs/database-limits.ts';
-import { at as field, list } from '../facts/template.ts';
 import { counts } from './counts.ts';
 import { HOURS, instanceHours, MINUTES, type Price, prices } from './prices.ts';
 

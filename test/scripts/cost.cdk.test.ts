@@ -2,13 +2,12 @@ import { readFileSync } from 'node:fs';
 
 import { Template } from 'aws-cdk-lib/assertions';
 import { describe, expect, test, vi } from 'vitest';
-
-import { counts, RATES, ROUTES, type Route, type Usage, usageOf } from '../../infra/cost/counts.ts';
-import { type IdleAssumptions, idleCost, type Resources } from '../../infra/cost/idle.ts';
-import { brokerSurcharge, messagesCost } from '../../infra/cost/messages.ts';
-import { HOURS } from '../../infra/cost/prices.ts';
-import { costTable, money, totalOf } from '../../infra/cost/table.ts';
 import type { Relaybox } from '../../infra/index.ts';
+import { counts, RATES, ROUTES, type Route, type Usage, usageOf } from '../../scripts/cost/counts.ts';
+import { type IdleAssumptions, idleCost, type Resources } from '../../scripts/cost/idle.ts';
+import { brokerSurcharge, messagesCost } from '../../scripts/cost/messages.ts';
+import { HOURS } from '../../scripts/cost/prices.ts';
+import { costTable, money, totalOf } from '../../scripts/cost/table.ts';
 import { inline } from '../support/infra/inline.ts';
 import { addHandlers, addSmallSystem } from '../support/infra/systems.ts';
 import { theApp } from '../support/infra/the-app.ts';
