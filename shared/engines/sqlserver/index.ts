@@ -4,7 +4,7 @@ import '../../core/old-node.ts';
 export type { SqlExecutor } from '../../core/executor.ts';
 export type { MigrateOptions, MigrationReport, SchemaReport } from '../../deprecated/migration.ts';
 export * from '../../deprecated/sqlserver.ts';
-export type { Inbox, InboxOptions } from '../../inbox/add/add.ts';
+export type { FullInbox, Inbox, InboxOptions } from '../../inbox/add/add.ts';
 export type { AddResults } from '../../message/add.ts';
 export type { FullOutbox, Outbox } from '../../outbox/producer.ts';
 export type { ConnectionSettings } from '../common/connection-settings.ts';

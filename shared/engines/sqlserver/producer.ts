@@ -125,16 +125,17 @@ export function sqlServerProducer(names: Names): ProducerStore<SqlServerProducer
 
 const NO_PROCEDURE = 2812;
 
-/** Runs a method's procedure in the caller's transaction, and returns the text of each row. */
+/** Runs a method's procedure in the caller's transaction, and returns the text of each row. `argument` is bound as `@p1`. */
 export async function callRoutine(
   tx: SqlServerProducerTransaction,
   names: Names,
   method: Method,
   argument: string,
+  parameters = '@p1',
 ): Promise<string[]> {
   try {
     const { rows } = await hinted(executorOf(tx, method), names).query(
-      `EXEC ${names.schema}.[${routines[method]}] @p1;`,
+      `EXEC ${names.schema}.[${routines[method]}] ${parameters};`,
       [argument],
     );
     return rows.map((row) => String(Object.values(row)[0]));

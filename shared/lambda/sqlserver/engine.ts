@@ -2,6 +2,7 @@ import { loadLoginClient } from '../../engines/common/credentials.ts';
 import { resolveSettings } from '../../engines/sqlserver/driver/connection-settings.ts';
 import { connect, nextConnection } from '../../engines/sqlserver/driver/connections.ts';
 import { type SqlServerTx, transactionClient } from '../../engines/sqlserver/driver/tx/client.ts';
+import { cancelRow } from '../../engines/sqlserver/inbox/add.ts';
 import { sqlServerInboxStore } from '../../engines/sqlserver/inbox/store.ts';
 import { sqlServerNames } from '../../engines/sqlserver/names.ts';
 import { recordCycle } from '../../engines/sqlserver/operations/operations.ts';
@@ -41,6 +42,7 @@ export const sqlServer: Engine<SqlServerTx> = {
       ...shared,
       inbox: sqlServerInboxStore(database, names),
       producer: sqlServerProducer(names),
+      cancelJob: (tx, identity) => cancelRow(tx, names, identity),
       begin: (limits) => database.begin(limits),
       recordCycle: (worker) => recordCycle(database, names, worker),
     };

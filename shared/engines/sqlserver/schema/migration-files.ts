@@ -10,6 +10,7 @@ export const migrationFiles = [
   '0008_replay_erase.sql',
   '0009_implicit_transactions.sql',
   '0010_owners.sql',
+  '0011_jobs.sql',
 ] as const;
 
 /** The schema version that this build works with. */

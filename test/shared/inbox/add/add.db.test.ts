@@ -1,14 +1,14 @@
 import middy from '@middy/core';
 import { afterAll, afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
-import { defineMessages, type NewInboxMessage } from '../../../../shared/index.ts';
+import { defineMessages, type NewInboxMessage, Rejected } from '../../../../shared/index.ts';
 import { inboxHandlerFor } from '../../../../shared/lambda/functions/inbox-handler.ts';
 import { sqsConsumerFor } from '../../../../shared/lambda/functions/sqs-consumer.ts';
 import { transactionalFor } from '../../../../shared/lambda/functions/transactional.ts';
 import { withTransactionFor } from '../../../../shared/lambda/functions/with-transaction.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
-import type { BoundInbox } from '../../../../shared/lambda/transaction/bound-boxes.ts';
+import type { FullBoundInbox } from '../../../../shared/lambda/transaction/bound-boxes.ts';
 import { replaceWaker } from '../../../../shared/publish/wake.ts';
 import { sqsEvent, testMessage } from '../../../../shared/testing/events.ts';
 import { testTools } from '../../../../shared/testing/tools.ts';
@@ -56,7 +56,7 @@ afterAll(async () => {
   await db.drop();
 });
 
-type Work = (inbox: BoundInbox) => Promise<unknown>;
+type Work = (inbox: FullBoundInbox) => Promise<unknown>;
 
 const ways: Readonly<Record<string, (work: Work) => Promise<unknown>>> = {
   withTransaction: (work) => withTransaction(({ inbox }) => work(inbox), { settings }),
@@ -73,6 +73,14 @@ const ways: Readonly<Record<string, (work: Work) => Promise<unknown>>> = {
       {},
       context,
     );
+  },
+  async onFailed(work) {
+    await db.inbox.ingest([inboxRow({ messageType: 'cause' })]);
+    const handler = inboxHandlerFor(lambdaEngine)(
+      { messageType: 'cause', settings, onFailed: async (_, { inbox }) => void (await work(inbox)) },
+      () => Promise.reject(new Rejected('Never')),
+    );
+    await handler({}, context);
   },
   sqsConsumer(work) {
     const options = { settings, consumer: 'mail' };
@@ -93,6 +101,18 @@ describe.each(Object.entries(ways))('the inbox of %s', (_, run) => {
     });
     await handler({}, context);
     expect(seen).toMatchObject([webhook]);
+  });
+
+  it('delays a job, wakes its handler to plan for it, and moves it in the order of the calls', async () => {
+    const job = { ...webhook, delaySeconds: 86_400 };
+    await run((inbox) => inbox.add(job));
+    expect(await Promise.all(wakes)).toEqual([1]);
+    let results: unknown;
+    await run(async (inbox) => {
+      results = await Promise.all([inbox.cancel(job), inbox.add({ ...job, payload: 2 })]);
+    });
+    expect(results).toEqual(['cancelled', { id: job.id, added: true }]);
+    expect(await db.rows('inbox', { message_type: 'paid' })).toMatchObject([{ payload: '2', next_attempt_at_utc: expect.any(String) }]);
   });
 
   it('neither stores nor wakes after an error', async () => {
@@ -119,6 +139,15 @@ it("a handler's job keeps its consumer and correlation id, and a loop of jobs en
   expect(await db.rows('inbox')).toMatchObject([2, 2, 3].map((state) => ({ ...stored, state })));
 });
 
+it("a handler cancels its own consumer's job", async () => {
+  const jobs = ['', 'billing'].map((consumer) => ({ ...webhook, consumer, delaySeconds: 86_400 }));
+  await withTransaction(({ inbox }) => inbox.add(jobs), { settings });
+  await db.inbox.ingest([inboxRow({ consumer: 'billing', messageType: 'cause' })]);
+  const options = { messageType: 'cause', consumer: 'billing', settings };
+  await inboxHandlerFor(lambdaEngine)(options, (_, { inbox }) => inbox.cancel(webhook))({}, context);
+  expect(await db.rows('inbox', { message_type: 'paid' })).toMatchObject([{ consumer: '' }]);
+});
+
 it('testTools has an inbox and a cancel that answer like the real ones', async () => {
   const { inbox, outbox, added, received } = testTools();
   expect(await inbox.add([webhook, webhook])).toMatchObject([{ added: true }, { added: false }]);
@@ -128,6 +157,10 @@ it('testTools has an inbox and a cancel that answer like the real ones', async (
   const results = await Promise.all([due, later, later].map(({ id }) => outbox.cancel(id)));
   expect(results).toEqual(['too-late', 'cancelled', 'unknown']);
   expect(added()).toMatchObject([{ id: due.id }]);
+  const job = { ...webhook, id: 'job', delaySeconds: 60 };
+  await inbox.add(job);
+  expect(await Promise.all([webhook, job, job].map((one) => inbox.cancel(one)))).toEqual(results);
+  expect(received()).toHaveLength(1);
 });
 
 describe('in your own transaction', () => {
@@ -148,7 +181,11 @@ describe('in your own transaction', () => {
     ['payload', { payload: 'x'.repeat(9_000_000) }],
     ['headers.relaybox-id', { headers: { 'relaybox-id': 'x' } }],
     ['partitonKey', { partitonKey: 'k' }],
-    ['sendAt', { sendAt: new Date() }],
+    ['sendAt', { sendAt: '2030-01-01' }],
+    ['sendAt', { sendAt: new Date(), partitionKey: 'k' }],
+    ['sendAt', { sendAt: new Date(), delaySeconds: 1 }],
+    ['delaySeconds', { delaySeconds: -1 }],
+    ['delaySeconds', { delaySeconds: 1, partitionKey: 'k' }],
     ['maxRetries', { maxRetries: -1 }],
   ])('refuses a bad %s before it writes anything (%#)', async (field, change) => {
     const { tx, commit } = await begin();

@@ -18,6 +18,12 @@ const calls: Record<string, (client: pg.Client) => Promise<unknown>> = {
     for (const result of ['cancelled', 'unknown'])
       expect(await postgresOutbox().cancel(client, id)).toBe(result);
   },
+  async relaybox_inbox_cancel(client) {
+    const job = { source: 's', id: crypto.randomUUID(), messageType: 't', payload: 1, delaySeconds: 3_600 };
+    await postgresInbox().add(client, job);
+    for (const result of ['cancelled', 'unknown'])
+      expect(await postgresInbox().cancel(client, job)).toBe(result);
+  },
   relaybox_inbox_add(client) {
     const id = crypto.randomUUID();
     const message = { source: 's', id, messageType: 't', payload: 1, partitionKey: id };
