@@ -34,12 +34,30 @@ test.each([
 
 test.each([
   'Use a URL like postgres://user:password@host:5432/database',
+  'Basic subscription has no exports',
+  'The order failed basic validation.',
+  'Basic Authentication is switched off',
+  'the basic self-service plan',
   'connect ECONNREFUSED 127.0.0.1:5432',
   'password authentication failed for user "ada"',
   'queue https://sqs.eu-central-1.amazonaws.com/123/orders refused it; ask ada@example.org',
   'duplicate key value violates unique constraint "orders_pkey"',
 ])('text that is not a secret stays: %s', (message) => {
   expect(errorText(new Error(message))).toBe(`Error: ${message}`);
+});
+
+test.each([
+  ['Basic', btoa('user:pass')],
+  ['bAsIc', btoa('ada:hunter2')],
+  // This is "r:)r)b" in base64, although it is spelled like a word.
+  ['Basic', 'cjopcili'],
+  ['Basic', 'sk_live_abcdefgh'],
+  ['Basic', 'qwhzkvbnxmtrplsd'],
+  ['Basic', 'correct-horse-battery-staple'],
+  ['Bearer', 'subscription'],
+  ['Authorization: Basic', 'subscription'],
+])('a credential is masked after its scheme: %s %s', (scheme, credential) => {
+  expect(errorText(new Error(`Refused ${scheme} ${credential}`))).toMatch(/^Error: Refused \S+ \*\*\*$/);
 });
 
 test('an AggregateError shows its first inner errors and their causes', () => {
