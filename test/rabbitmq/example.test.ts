@@ -7,6 +7,7 @@ import { handler } from '../../examples/rabbitmq/amazon-mq.ts';
 import { rabbitPublisher } from '../../examples/rabbitmq/publisher.ts';
 import { closeConnections, createRelay, withTransaction } from '../../shared/lambda/postgres/index.ts';
 import { extract } from '../support/guides.ts';
+import { claimedMessage } from '../support/messages.ts';
 import { tcpProxy } from '../support/tcp-proxy.ts';
 import { type Broker, createBroker } from './broker.ts';
 import { type Service, startService } from './service.ts';
@@ -212,6 +213,21 @@ it('rejects a type that AMQP cannot carry', async () => {
   await expect
     .poll(() => example.count("outbox_messages WHERE state = 3 AND last_error LIKE '%255 bytes%'"))
     .toBe(1);
+});
+
+it('rejects headers that amqplib cannot encode, and sends the largest that it accepts', async () => {
+  const channel = await channelOf(example);
+  const { queue } = await channel.assertQueue('', { exclusive: true, durable: false });
+  await channel.bindQueue(queue, 'orders', 'large');
+  const publisher = rabbitPublisher(example.url, 'orders');
+  onTestFinished(publisher.close);
+  const fields = { messageType: 'large', partitionKey: '€'.repeat(200) };
+  const prepare = (bytes: number) =>
+    publisher.prepare(claimedMessage({ ...fields, headers: { note: 'x'.repeat(bytes) } }));
+  expect(() => prepare(63_991)).toThrow('64,000 bytes');
+  expect(await publisher.send([prepare(63_990).entry], new AbortController())).toEqual([
+    { kind: 'published' },
+  ]);
 });
 
 it("sends bare text from a row of another program, or through the guide's `withBareText`", async () => {
