@@ -7,6 +7,7 @@ import {
   SchemaError,
   UsageError,
 } from '../shared/core/errors.ts';
+import { keepName } from '../shared/core/keep-name.ts';
 import { withoutSecrets } from '../shared/core/secrets.ts';
 import { loginRefused, sqlNumber } from '../shared/engines/sqlserver/driver/connection-errors.ts';
 import { RequestRefused } from '../shared/operations/requests.ts';
@@ -17,11 +18,13 @@ export const exit = { well: 0, finding: 1, usage: 2, unreachable: 3 } as const;
 export class FunctionUnreachable extends RelayboxError {
   readonly code = 'RELAYBOX_FUNCTION_UNREACHABLE';
 }
+keepName(FunctionUnreachable, 'FunctionUnreachable');
 
 /** The deployed function was reached and answered with an error. */
 export class FunctionFailed extends RelayboxError {
   readonly code = 'RELAYBOX_FUNCTION_FAILED';
 }
+keepName(FunctionFailed, 'FunctionFailed');
 
 export function exitCodeOf(error: unknown): number {
   if (usage.some((kind) => error instanceof kind)) return exit.usage;

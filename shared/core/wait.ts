@@ -23,6 +23,18 @@ export function waitSeconds(given: unknown, asker: string): number {
   throw new RangeError(`${asker} needs 0 or more seconds, a date or a Retry-After header, but got ${actual}`);
 }
 
+/**
+ * The `maxTimes` of a `NotYet`. It is required, because no alarm sees a message that waits.
+ * @throws {RangeError} unless it is a whole number, 0 or more
+ */
+export function waitLimit(given: unknown): number {
+  if (typeof given === 'number' && Number.isSafeInteger(given) && given >= 0) return given;
+  const actual = typeof given === 'number' || given == null ? given : `a value of type ${typeof given}`;
+  throw new RangeError(
+    `NotYet needs maxTimes, a whole number of 0 or more, but got ${actual}. Say how often the message may wait, as in new NotYet(30, { maxTimes: 120 })`,
+  );
+}
+
 function fromText(text: string): number {
   if (text.length > MAX_LENGTH) return UNREADABLE_SECONDS;
   if (NUMBER.test(text)) return Number(text) < 0 ? 1 : fromNumber(Number(text));

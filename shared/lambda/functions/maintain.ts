@@ -1,6 +1,7 @@
 import { Deadline } from '../../core/deadline.ts';
 import { errorText } from '../../core/error-text.ts';
 import { RelayboxError, SchemaError } from '../../core/errors.ts';
+import { keepName } from '../../core/keep-name.ts';
 import type { Logger } from '../../core/telemetry.ts';
 import type { Admin, AdminEngine } from '../../engines/common/admin.ts';
 import type { AuditLog } from '../../operations/audit.ts';
@@ -38,6 +39,7 @@ export class MaintenanceIncomplete extends RelayboxError {
     this.report = report;
   }
 }
+keepName(MaintenanceIncomplete, 'MaintenanceIncomplete');
 
 /** One connection each for the work, the leases and a concurrent status. */
 const POOL = 3;

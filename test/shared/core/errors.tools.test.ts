@@ -1,3 +1,4 @@
+import { createRequire } from 'node:module';
 import { runInThisContext } from 'node:vm';
 import { build } from 'esbuild';
 import { expect, test } from 'vitest';
@@ -15,11 +16,42 @@ const theirs: typeof ours = runInThisContext(`(() => { ${outputFiles[0]?.text}; 
 const names = Object.keys(ours) as (keyof typeof ours)[];
 
 test.each(names)('%s from a minified bundle passes instanceof for its own class and the base', (name) => {
-  const error = Reflect.construct(theirs[name], [1]);
+  const error = Reflect.construct(theirs[name], [1, { maxTimes: 1 }]);
   expect(theirs[name]).not.toBe(ours[name]);
   expect(new Set(names.filter((each) => error instanceof ours[each]))).toEqual(
     new Set([name, 'RelayboxError']),
   );
+});
+
+test.each(names)('%s keeps its name in a minified bundle', (name) => {
+  expect(Reflect.construct(theirs[name], [1, { maxTimes: 1 }])).toHaveProperty('name', name);
+});
+
+test.each([
+  ['LeaseLost', './shared/deprecated/errors.ts'],
+  ['RequestRefused', './shared/operations/requests.ts'],
+  ['StaleStatement', './shared/transaction/transaction.ts'],
+  ['MaintenanceIncomplete', './shared/lambda/functions/maintain.ts'],
+  ['FunctionFailed', './cli/errors.ts'],
+  ['FunctionUnreachable', './cli/errors.ts'],
+])('so does %s', async (name, file) => {
+  const bundle = await build({
+    stdin: { contents: `export { ${name} as Type } from '${file}'`, resolveDir: '.' },
+    bundle: true,
+    minify: true,
+    platform: 'node',
+    packages: 'external',
+    format: 'iife',
+    globalName: 'found',
+    write: false,
+  });
+  const load = runInThisContext(`(require) => { ${bundle.outputFiles[0]?.text}; return found.Type }`);
+  expect(Reflect.construct(load(createRequire(import.meta.url)), ['', []])).toHaveProperty('name', name);
+});
+
+test("an application's subclass has its own name", () => {
+  class SoldOut extends theirs.Rejected {}
+  expect(new SoldOut('').name).toBe('SoldOut');
 });
 
 test('a subclass matches only its own errors', () => {
