@@ -1,3 +1,4 @@
+import { isNotYet } from '../core/not-yet.ts';
 import { StartLog } from '../inbox/worker/limits/start-log.ts';
 import type { Catalogue, PayloadInput } from '../message/catalogue.ts';
 import { applicationHeaders } from '../message/envelope/names.ts';
@@ -32,7 +33,10 @@ export interface Delivery {
   readonly id: string;
   readonly messageType: string;
   readonly payload: unknown;
-  /** `waiting` means that no attempt has been counted: it is behind another message of its key, or its type is unavailable, throttled or at its rate. */
+  /**
+   * `waiting` means that it waits at no cost of an attempt. It is delayed, its handler threw `NotYet`, it is behind another
+   * message of its key, or its type is unavailable, throttled or at its rate.
+   */
   readonly outcome: 'processed' | 'retrying' | 'failed' | 'duplicate' | 'waiting';
   /** The last error, if there was one. */
   readonly reason: string | undefined;
@@ -155,7 +159,7 @@ interface OutcomeRow extends Pick<Row, 'id' | 'messageType' | 'payload'> {
 }
 
 function toDelivery({ id, messageType, payload, state, tries, reason, attempts }: OutcomeRow): Delivery {
-  const unfinished = tries > 0 && reason !== null ? 'retrying' : 'waiting';
+  const unfinished = tries > 0 && reason !== null && !isNotYet(reason) ? 'retrying' : 'waiting';
   return {
     id,
     messageType,

@@ -19,7 +19,14 @@ import {
   type WithOutboxStore,
 } from './stores.ts';
 
-export { ConfigurationError, Rejected, RetryAfter, Throttled, Unavailable } from '../../core/errors.ts';
+export {
+  ConfigurationError,
+  NotYet,
+  Rejected,
+  RetryAfter,
+  Throttled,
+  Unavailable,
+} from '../../core/errors.ts';
 export { drop, type MappedMessage, type Mapping, type Opened } from '../../message/envelope/mapping.ts';
 export type { SqsRecord } from '../../message/envelope/record.ts';
 export type { HandlerContext } from './handlers.ts';

@@ -11,7 +11,7 @@ import { atomically, free, idText, iso, now, oneMore } from '../sql.ts';
 import { dueValues, findDue, newLease } from './due.ts';
 import { distinctKeys, frontOf, headOf, lockKeys } from './keys.ts';
 import { lane } from './lanes.ts';
-import { withAttempt } from './settle.ts';
+import { ofLastAttempt, withAttempt } from './settle.ts';
 
 /** Claims due messages that have no key, in one statement. */
 export async function claimUnkeyed(
@@ -133,7 +133,9 @@ function countAttempt(lease: string, maxRetries: string): string {
   const exhausted = (row: string): string =>
     `${row}.[State] = 1 AND (${row}.[RetryCount] >= ${row}.[FinalAttempt] + ${ON_FAILED_TRIES}
     OR (${row}.[FinalAttempt] IS NULL AND ${row}.[LostLeases] > 0 AND ${row}.[RetryCount] > COALESCE(${maxRetries}, ${row}.[MaxRetries])))`;
-  const expired = `JSON_MODIFY(${literal(JSON.stringify({ reason: LEASE_EXPIRED, stack: null }))}, '$.attempt', i.[RetryCount])`;
+  const entry = `JSON_MODIFY(${literal(JSON.stringify({ reason: LEASE_EXPIRED, stack: null }))}, '$.attempt', i.[RetryCount])`;
+  // JSON_MODIFY leaves a null out.
+  const expired = `JSON_MODIFY(${entry}, '$.waits', TRY_CONVERT(INT, ${ofLastAttempt('i', 'waits')}))`;
   return `
 UPDATE i SET [State] = 1, [MaxRetries] = COALESCE(${maxRetries}, i.[MaxRetries]), ${lease},
   [RetryCount] = CASE WHEN ${exhausted('i')} THEN i.[RetryCount] ELSE ${oneMore('i.[RetryCount]')} END,
@@ -152,6 +154,7 @@ const claimedColumns = `${idText('inserted.[Id]')} AS [id], ${idText('inserted.[
   inserted.[Replays] AS [replays], inserted.[FinalAttempt] AS [final_attempt], inserted.[LastError] AS [last_error],
   CASE WHEN ISJSON(inserted.[Attempts]) = 1 THEN JSON_VALUE(inserted.[Attempts], '$[0].unavailable') END AS [was_unavailable],
   CASE WHEN ISJSON(inserted.[Attempts]) = 1 THEN JSON_VALUE(inserted.[Attempts], '$[0].throttles') END AS [throttles],
+  ${ofLastAttempt('inserted', 'waits')} AS [waits],
   CONVERT(NVARCHAR(20), inserted.[Sequence]) AS [sequence], ${iso('inserted.[CreatedAtUtc]')} AS [created_at]`;
 
 /** OUTPUT returns rows in no particular order. */

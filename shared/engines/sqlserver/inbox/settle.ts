@@ -82,26 +82,36 @@ WHERE i.[Id] = CONVERT(UNIQUEIDENTIFIER, @p1) AND ${fence(token)}`;
   return rows[0];
 }
 
-/** The history of row `i` with `entry` in front, stamped with the database's time. CONCAT drops the missing entries. */
-export function withAttempt(entry: string): string {
+/**
+ * The history of row `i` with `entry` in front, stamped with the database's time. CONCAT drops the missing entries.
+ * @param replaced how many of the newest entries it replaces
+ */
+export function withAttempt(entry: string, replaced = 0): string {
   const earlier = Array.from(
     { length: KEPT_ATTEMPTS - 1 },
-    (_, n) => `N',' + JSON_QUERY(i.[Attempts], '$[${n}]')`,
+    (_, n) => `N',' + JSON_QUERY(i.[Attempts], '$[${replaced + n}]')`,
   );
   return `CONCAT(N'[', JSON_MODIFY(${entry}, '$.at', ${iso(now)}),
     CASE WHEN ISJSON(i.[Attempts]) = 1 THEN CONCAT(${earlier.join(', ')}) END, N']')`;
 }
 
+/** A field of the newest entry in a row's history, or null. */
+export function ofLastAttempt(alias: string, field: string): string {
+  const attempts = `CASE WHEN ISJSON(${alias}.[Attempts]) = 1 THEN ${alias}.[Attempts] END`;
+  return `JSON_VALUE(${attempts}, '$[0].${field}')`;
+}
+
 /** When the row first became due, if its last attempt kept its age. Otherwise null. */
 export function keptDueSince(alias: string): string {
-  const attempts = `CASE WHEN ISJSON(${alias}.[Attempts]) = 1 THEN ${alias}.[Attempts] END`;
-  return `TRY_CONVERT(DATETIMEOFFSET(7), JSON_VALUE(${attempts}, '$[0].dueSince'))`;
+  return `TRY_CONVERT(DATETIMEOFFSET(7), ${ofLastAttempt(alias, 'dueSince')})`;
 }
 
 /** A row without a due time is new or requeued, so its history says nothing about its age. */
 const dueSince = `CASE WHEN i.[NextAttemptAtUtc] IS NULL THEN i.[CreatedAtUtc] ELSE ISNULL(${keptDueSince('i')}, i.[NextAttemptAtUtc]) END`;
 /** JSON_MODIFY leaves a null out. */
 const entry = `JSON_MODIFY(f.[entry], '$.dueSince', CASE WHEN f.[keeps_age] = 1 THEN ${iso(dueSince)} END)`;
+/** Waits in a row share one entry. */
+const waitsAgain = `JSON_VALUE(f.[entry], '$.notYet') = N'true' AND ${ofLastAttempt('i', 'notYet')} = N'true'`;
 
 /** Writes failed attempts. */
 export function failing(names: Names, rows: readonly FailureRow[]): Write {
@@ -110,7 +120,9 @@ UPDATE i SET [State] = f.[state], [BlocksKey] = f.[blocks_key], [LastError] = f.
   [ProcessedAtUtc] = CASE WHEN f.[state] = 3 THEN ${now} END,
   [NextAttemptAtUtc] = ${later('f.[wait] * 1000')}, [LostLeases] = 0, ${endLease},
   [RetryCount] = f.[retry_count], [FinalAttempt] = f.[final_attempt],
-  [Attempts] = CASE WHEN f.[entry] IS NULL THEN i.[Attempts] ELSE ${withAttempt(entry)} END
+  [Attempts] = CASE WHEN f.[entry] IS NULL THEN i.[Attempts]
+    WHEN ${waitsAgain} THEN ${withAttempt('f.[entry]', 1)}
+    ELSE ${withAttempt(entry)} END
 OUTPUT ${idText('inserted.[Id]')} AS [id], CASE WHEN inserted.[State] = 3 THEN 1 ELSE 0 END AS [ended]
 FROM OPENJSON(@p1) WITH ([id] UNIQUEIDENTIFIER, [token] UNIQUEIDENTIFIER, [state] INT,
   [wait] FLOAT, [blocks_key] BIT, [last_error] NVARCHAR(MAX),

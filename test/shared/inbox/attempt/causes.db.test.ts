@@ -6,7 +6,7 @@ import {
 } from '@opentelemetry/sdk-trace-base';
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
 import { Deadline } from '../../../../shared/core/deadline.ts';
-import { Rejected, Throttled, Unavailable } from '../../../../shared/core/errors.ts';
+import { NotYet, Rejected, Throttled, Unavailable } from '../../../../shared/core/errors.ts';
 import { CAUSES } from '../../../../shared/inbox/attempt/causes.ts';
 import { handleDue } from '../../../../shared/inbox/worker/handle-due.ts';
 import { hang, stopClock } from '../../../support/clock.ts';
@@ -151,6 +151,13 @@ const cases = {
     inBatch: ['refunded', 'refunded', 'the type is held'],
     cut: false,
   },
+  'not yet': {
+    arrange: () => ({ bad: throwing(new NotYet(600, { maxTimes: 1 })), countsWaits: true }),
+    kind: undefined,
+    alone: ['refunded'],
+    inBatch: ['refunded', 'handled', 'it ran again'],
+    cut: false,
+  },
   deadlock: {
     arrange: () => ({ bad: throwing(Object.assign(new Error('deadlock detected'), { code: '40P01' })) }),
     kind: 'failed',
@@ -231,7 +238,7 @@ test('every cause has a case', () => {
 });
 
 describe.each(Object.entries(cases))('after the cause "%s"', (_, { arrange, kind, alone, inBatch, cut }) => {
-  test(`a message alone: ${alone.join(', ')}, and its span says ${kind}`, async () => {
+  test(`a message alone: ${alone.join(', ')}, and its span says ${kind ?? 'no error'}`, async () => {
     expect(await handleOnce(['bad'], arrange)).toEqual(alone);
     expect(spans.getFinishedSpans()[0]?.attributes['error.type']).toBe(kind);
   });
