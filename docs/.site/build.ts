@@ -3,12 +3,14 @@ import { cpSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from
 import { dirname, join } from 'node:path/posix';
 import { Application, Converter } from 'typedoc';
 import { build } from 'vitepress';
+import { base } from './base.ts';
 
 process.chdir(import.meta.dirname);
 rmSync('pages', { recursive: true, force: true });
 copyPages();
 writeHomePage();
 await writeApiReference();
+writeExportsPage();
 await build('.');
 checkAnchors();
 
@@ -16,7 +18,7 @@ checkAnchors();
 function checkAnchors(): void {
   const pages = new Map(
     globSync('**/*.html', { cwd: 'dist' }).map((page) => [
-      new URL(page, 'file:///').pathname,
+      new URL(page, `file://${base}`).pathname,
       readFileSync(join('dist', page), 'utf8'),
     ]),
   );
@@ -49,6 +51,25 @@ function writePage(page: string, source: string): void {
     });
   mkdirSync(join('pages', dirname(page)), { recursive: true });
   writeFileSync(join('pages', page), text);
+}
+
+/** In the repository, an export links to its source. Here it links to its section on its entry point's page. */
+function writeExportsPage(): void {
+  const sections = readFileSync('../exports.md', 'utf8').split(/^(?=## )/m);
+  const linked = sections.map((section) => {
+    const entry = /^## (\S+)/.exec(section)?.[1];
+    return section.replace(/\[`(\w+)`\]\(\.\.\/[^)]+\)/g, (_, name) => {
+      const page = `api/${entry}.md`;
+      return `[\`${name}\`](${page}#${anchorOf(page, name)})`;
+    });
+  });
+  writePage('exports.md', linked.join(''));
+}
+
+/** TypeDoc numbers the anchors of names that repeat, and writes each anchor above its heading. */
+function anchorOf(page: string, name: string): string {
+  const heading = new RegExp(`<a id="([^"]+)"></a>\\s+### (?:\`abstract\` )?${name}\\b`);
+  return heading.exec(readFileSync(join('pages', page), 'utf8'))?.[1] ?? name.toLowerCase();
 }
 
 /** A hero replaces the title of docs/index.md, and the closing note on building the site is left out. */

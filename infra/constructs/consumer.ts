@@ -21,6 +21,7 @@ export interface ConsumerProps extends UserCode, QueueReaderOptions {
 
 /** A queue, and the function that handles each of its messages once. */
 export class Consumer extends QueueReader {
+  /** The Lambda function. Grant it access to your own resources. */
   readonly function: lambda.Function;
   /** Database connections that one instance opens. */
   readonly connections: number;

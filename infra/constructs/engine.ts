@@ -24,7 +24,9 @@ export class Engine {
     );
   }
 
+  /** The name that `Engine.of` takes. */
   readonly name: 'postgres' | 'sqlserver';
+  /** The engine's standard port. */
   readonly defaultPort: number;
 
   private constructor(name: 'postgres' | 'sqlserver', defaultPort: number) {

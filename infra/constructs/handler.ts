@@ -37,11 +37,17 @@ export interface HandlerProps extends UserCode, FunctionSize, WakeOptions {
 
 /** A handler's function, wake queue and sweep. */
 export class Handler extends HandlerMembers {
+  /** The Lambda function. Grant it access to your own resources. */
   readonly function: lambda.Function;
+  /** The queue that wakes the function. */
   readonly wakeQueue: WakeQueue;
+  /** The schedule that runs the function even if no wake arrives. */
   readonly sweep: Sweep;
+  /** The types that the function handles. */
   readonly messageTypes: readonly string[];
+  /** The `consumer` that you passed, or an empty string. */
   readonly consumer: string;
+  /** The function's timeout. */
   readonly timeout: Duration;
   /** Database connections that one instance opens: one per running message, and one for claims. */
   readonly connections: number;

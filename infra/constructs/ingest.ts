@@ -41,9 +41,13 @@ type IngestProps = PartProps<{ readonly inbox: InboxProps }>;
 
 /** An inbox's queue, and the function that stores each of its messages once. */
 export class Ingest extends QueueReader {
+  /** The Lambda function that stores the messages. */
   readonly function: lambda.Function;
+  /** The schedule on which the function rereads unreadable records that you have requeued. */
   readonly sweep: Sweep;
+  /** The only types that the inbox accepts. Undefined if it accepts all. */
   readonly messageTypes: readonly string[] | undefined;
+  /** The source that the messages are stored under. */
   declare readonly source: string;
 
   constructor(scope: Construct, id: string, given: IngestProps | PartProps<InboxProps>) {

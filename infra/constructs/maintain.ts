@@ -42,8 +42,11 @@ const DESCRIPTION = 'Relaybox: retention, metrics and operator commands';
 
 /** Runs retention and reports metrics on a schedule. It also answers `relaybox … --function`. */
 export class Maintain extends MaintainMembers {
+  /** The Lambda function. Pass its name to the command line as `--function`. */
   readonly function: lambda.Function;
+  /** The schedule that runs the function. */
   readonly sweep: Sweep;
+  /** The function's timeout. */
   readonly timeout: Duration;
 
   constructor(scope: Construct, id: string, props: PartProps<MaintainOptions>) {

@@ -44,11 +44,15 @@ export interface QueueReaderOptions extends FunctionSize {
 /** A function that reads messages from a queue: an ingest or a consumer. */
 export abstract class QueueReader extends QueueReaderMembers {
   abstract readonly function: lambda.Function;
+  /** The queue that the function reads: yours, or the one that Relaybox created. */
   readonly queue: sqs.IQueue;
-  /** Undefined if the queue has none, or is imported and `queueFacts` does not name it. */
+  /** The queue's dead-letter queue. Undefined if it has none, or is imported and `queueFacts` does not name it. */
   readonly deadLetterQueue: sqs.IQueue | undefined;
+  /** The settings that you declared for an imported queue. */
   readonly queueFacts: KnownQueueFacts;
+  /** The `consumer` that you passed, or an empty string. */
   readonly consumer: string;
+  /** The function's timeout. */
   readonly timeout: Duration;
   /** @internal Set here, so that an override of `createQueue` can read it. */
   readonly source: string | undefined;

@@ -42,9 +42,13 @@ const DESCRIPTION = 'Relaybox: publishes outbox messages to their destinations';
 
 /** The relay's function, wake queue and sweep. */
 export class Relay extends RelayMembers {
+  /** The Lambda function that publishes the messages. */
   readonly function: lambda.Function;
+  /** The queue that wakes the function. */
   readonly wakeQueue: WakeQueue;
+  /** The schedule that runs the function even if no wake arrives. */
   readonly sweep: Sweep;
+  /** The function's timeout. */
   readonly timeout: Duration;
 
   constructor(scope: Construct, id: string, props: RelayProps) {

@@ -60,17 +60,25 @@ import type { Common } from './worker.ts';
  * relaybox.grantProduce(placeOrderFunction);
  */
 export class Relaybox extends Construct {
+  /** The functions' VPC, subnets and security groups. */
   readonly network: Network;
+  /** The database login of each kind of function. */
   readonly logins: Logins;
+  /** Creates and upgrades the tables. */
   readonly migration: Migration;
+  /** Publishes the outbox's messages. */
   readonly relay: Relay;
+  /** Deletes old rows, reports metrics and runs operators' commands. */
   readonly maintain: Maintain;
-  /** Undefined if monitoring is disabled. */
+  /** The alarms and the dashboard. Undefined if monitoring is disabled. */
   readonly monitoring: Monitoring | undefined;
   /** One per entry of `inboxes`, in the same order. */
   readonly ingests: readonly Ingest[];
+  /** What `addHandler` has added so far. */
   readonly handlers: Handler[] = [];
+  /** What `addConsumer` has added so far. */
   readonly consumers: Consumer[] = [];
+  /** The functions passed to `grantProduce` so far, apart from handlers and consumers. */
   readonly producers: Producer[] = [];
   /** The `service` in logs and metrics. */
   readonly serviceName: string;

@@ -38,7 +38,9 @@ const retentionFor = (visibilitySeconds: number) =>
 
 /** The queue that wakes the relay or a handler. It needs no dead-letter queue: the sweep makes up for a lost wake. */
 export class WakeQueue extends Construct {
+  /** The SQS queue. */
   readonly queue: sqs.IQueue;
+  /** The queue's URL. */
   readonly url: string;
   /** @internal */
   readonly maxConcurrency: number;

@@ -6,7 +6,7 @@ import type { IQueue } from 'aws-cdk-lib/aws-sqs';
 import type { Database } from '../constructs/database.ts';
 
 /**
- * `essential` has the alarms that should page you, on metrics for the whole service.
+ * How many alarms and metrics you get. `essential` has the alarms that should page you, on metrics for the whole service.
  * `full` adds early warnings, alarms per function, and metrics per lane. docs/metrics.md compares them.
  */
 export type MonitoringLevel = 'essential' | 'full';
@@ -14,7 +14,7 @@ export type MonitoringLevel = 'essential' | 'full';
 /** Options for alarms and the dashboard. */
 export interface MonitoringOptions {
   /**
-   * `essential` has the alarms that should page you. `full` adds early warnings, alarms per function and metrics per
+   * How many alarms and metrics you get. `essential` has the alarms that should page you. `full` adds early warnings, alarms per function and metrics per
    * lane.
    * @default 'essential'
    */

@@ -1,4 +1,4 @@
-/** A header value travels as text. Numbers, dates and objects belong in the payload. */
+/** A message's headers. Each value travels as text. Numbers, dates and objects belong in the payload. */
 export type Headers = Readonly<Record<string, string>>;
 
 /** What an application hands to `outbox.add`. */
@@ -31,7 +31,10 @@ export interface AddResult {
   readonly added: boolean;
 }
 
-/** `too-late`: the message has fallen due, so it may have been sent. `unknown`: the outbox has no such message. */
+/**
+ * What `cancel` returns. `too-late`: the message has fallen due, so it may have been sent or handled. `unknown`: there
+ * is no such message.
+ */
 export type CancelResult = 'cancelled' | 'too-late' | 'unknown';
 
 /** A validated, serialised message as a producer store writes it. */

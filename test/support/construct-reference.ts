@@ -1,7 +1,10 @@
-/** Writes the generated part of docs/construct.md: the calls of `relaybox/cdk`, and every type that they lead to. */
+/** Writes the generated part of docs/construct.md: the calls of `relaybox/cdk`, the types that they take, and each class's members. */
 import { globSync } from 'node:fs';
 import { planHintLevels } from '../../shared/core/tables.ts';
-import { type Call, type Doc, type Interface, type Prop, readDeclarations } from './declarations.ts';
+import { type Call, type Interface, type Prop, parameterName, readDeclarations } from './declarations.ts';
+import { exportsOf } from './exports.ts';
+import { type Member, publicMembers } from './members.ts';
+import { code, isDeprecated, prose, table } from './reference-text.ts';
 
 const { interfaces, calls, unions } = readDeclarations([
   ...globSync('infra/{constructs,monitoring}/*.ts').sort(),
@@ -27,6 +30,19 @@ const sections = Object.entries(SECTIONS).map(([heading, names]) => ({
   heading,
   calls: calls.filter(({ name }) => names.test(name)),
 }));
+
+/** `Relaybox` comes first. `Logins` is not exported, but programs reach it as `relaybox.logins`. */
+const classes = [...exportsOf('infra/index.ts'), ...exportsOf('infra/constructs/logins.ts')]
+  .filter(({ node }) => node.type === 'ClassDeclaration')
+  .sort((a, b) => Number(b.name === 'Relaybox') - Number(a.name === 'Relaybox'))
+  .map((declared) => {
+    const members = publicMembers(declared);
+    return {
+      ...declared,
+      current: members.filter((each) => !isDeprecated(each)),
+      old: members.filter(isDeprecated),
+    };
+  });
 
 function named(name: string): Interface {
   const found = interfaces.find((each) => each.name === name);
@@ -75,14 +91,7 @@ function propsOf(type: Interface): { own: Prop[]; shared: [Interface, Prop[]][] 
   return { own: own.sort((a, b) => Number(a.optional) - Number(b.optional)), shared };
 }
 
-const code = (text: string): string => `\`${text}\``;
 const link = (text: string, heading: string): string => `[${code(text)}](#${heading.toLowerCase()})`;
-const table = (head: string[], rows: string[][]): string =>
-  [head, head.map(() => '---'), ...rows]
-    .map((cells) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`)
-    .join('\n');
-const prose = ({ summary }: Doc): string =>
-  summary.replace(/\{@link (\w+)\}/g, '`$1`').replace(/\bdocs\/([\w/-]+\.md)/g, '[$1]($1)');
 
 function typeText(types: readonly string[]): string {
   const linked = (type: string) => {
@@ -115,8 +124,31 @@ function typeSection(type: Interface): string[] {
 
 function callRow(call: Call): string[] {
   const options = takenBy([call]).map(({ name }) => link(name, name));
-  const names = call.parameters.map(({ name, type }) => (type.endsWith('Props') ? 'props' : name));
+  const names = call.parameters.map(parameterName);
   return [code(`${call.name}(${names.join(', ')})`), options.join(', '), prose(call)];
+}
+
+function memberRow(member: Member): string[] {
+  const types = member.types.map((type) => {
+    const target = classes.find(({ name }) => wordsOf(type).includes(name));
+    return target ? link(type, `members-of-${target.name}`) : code(type);
+  });
+  return [code(member.usage), types.join(' or '), prose(member)];
+}
+
+function memberSections(): string[] {
+  const deprecated = classes.flatMap(({ name, old }) =>
+    old.map(({ usage, tags }) => [code(name), code(usage), tags.get('deprecated') ?? '']),
+  );
+  return [
+    ...classes.flatMap((each) => [
+      `### Members of ${each.name}`,
+      prose(each),
+      table(['Member', 'Type or result', 'Description'], each.current.map(memberRow)),
+    ]),
+    '### Deprecated members',
+    table(['Class', 'Member', 'Advice'], deprecated),
+  ];
 }
 
 export function constructReference(): string {
@@ -132,6 +164,8 @@ export function constructReference(): string {
     ...take([...left].filter((type) => heirsOf(type).length > 0)),
     '## Nested options',
     ...take([...left]),
+    '## Members',
+    ...memberSections(),
   ];
   return `${blocks.join('\n\n')}\n`;
 }
@@ -141,7 +175,15 @@ export function gapsInReference(): string[] {
   const props = [...reached].flatMap((type) =>
     type.props.map((prop) => ({ ...prop, name: `${type.name}.${prop.name}` })),
   );
-  const all = [...sections.flatMap((section) => section.calls), ...[...reached].filter(hasSection), ...props];
+  const members = classes.flatMap(({ name, current }) =>
+    current.map((member) => ({ ...member, name: `${name}.${member.name}` })),
+  );
+  const all = [
+    ...sections.flatMap((section) => section.calls),
+    ...[...reached].filter(hasSection),
+    ...props,
+    ...members,
+  ];
   return [
     ...all.filter(({ summary }) => !summary).map(({ name }) => `${name} needs a comment`),
     ...props

@@ -54,9 +54,15 @@ export function readDeclarations(files: readonly string[]): Declarations {
   return found;
 }
 
+/** A parameter as the pages name it. */
+export function parameterName({ name, type }: Call['parameters'][number]): string {
+  return type.endsWith('Props') ? 'props' : name;
+}
+
 const isCurrent = ({ tags }: Doc): boolean => !tags.has('deprecated') && !tags.has('internal');
 
-class Source {
+/** One parsed file. */
+export class Source {
   readonly statements: ESTree.Program['body'];
   readonly #code: string;
   readonly #comments: readonly (ESTree.Span & { value: string })[];
@@ -77,19 +83,19 @@ class Source {
   }
 
   types(type: ESTree.TSType): string[] {
-    return (type.type === 'TSUnionType' ? type.types : [type]).map((each) => this.#text(each));
+    return (type.type === 'TSUnionType' ? type.types : [type]).map((each) => this.text(each));
   }
 
   interface({ id, body, extends: heritage }: ESTree.TSInterfaceDeclaration, doc: Doc): Interface {
     const props = body.body.flatMap((member): Prop[] => {
       if (member.type !== 'TSPropertySignature' || !member.typeAnnotation) return [];
       const types = this.types(member.typeAnnotation.typeAnnotation);
-      return [{ ...this.doc(member), name: this.#text(member.key), optional: member.optional, types }];
+      return [{ ...this.doc(member), name: this.text(member.key), optional: member.optional, types }];
     });
     const bases = heritage.map(({ expression, typeArguments }) => {
-      const [base, keys] = this.#text(expression) === 'Omit' ? (typeArguments?.params ?? []) : [];
+      const [base, keys] = this.text(expression) === 'Omit' ? (typeArguments?.params ?? []) : [];
       const omitted = keys ? this.types(keys).map((key) => key.slice(1, -1)) : [];
-      return { name: this.#text(base ?? expression), omitted };
+      return { name: this.text(base ?? expression), omitted };
     });
     return { ...doc, name: id.name, props: props.filter(isCurrent), bases };
   }
@@ -111,13 +117,13 @@ class Source {
   call(name: string, { params }: ESTree.Function, doc: Doc): Call {
     const parameters = params.map((parameter) => {
       const defaulted = parameter.type === 'AssignmentPattern';
-      const [own = '', type = ''] = this.#text(defaulted ? parameter.left : parameter).split(/: (.*)/s);
+      const [own = '', type = ''] = this.text(defaulted ? parameter.left : parameter).split(/: (.*)/s);
       return { name: defaulted ? `${own}?` : own, type };
     });
     return { ...doc, name, parameters };
   }
 
-  #text({ start, end }: ESTree.Span): string {
+  text({ start, end }: ESTree.Span): string {
     return this.#code.slice(start, end);
   }
 }

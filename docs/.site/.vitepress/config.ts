@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { defineConfig, type MarkdownRenderer } from 'vitepress';
+import { base } from '../base.ts';
 
 /** The sidebar is docs/index.md: a group for each heading, and an entry for each link that starts a list item. */
 const groups = readFileSync('pages/index.md', 'utf8')
@@ -43,9 +44,10 @@ function labelCells(markdown: MarkdownRenderer): void {
 export default defineConfig({
   title: 'Relaybox',
   description: 'The transactional outbox and inbox for AWS Lambda',
+  base,
   srcDir: 'pages',
   outDir: 'dist',
-  head: [['link', { rel: 'icon', href: '/icon.svg' }]],
+  head: [['link', { rel: 'icon', href: `${base}icon.svg` }]],
   // The theme recognises diagrams by their file names.
   vite: { build: { assetsInlineLimit: 0, cssTarget: 'safari16' } },
   markdown: {
@@ -70,7 +72,7 @@ export default defineConfig({
     sidebar: {
       ...Object.fromEntries(referenceSidebars),
       '/': manual,
-      '/api/': [{ text: 'API reference', link: '/api/', items: api }],
+      '/api/': [{ text: 'API in full', link: '/api/', items: api }],
     },
     outline: [2, 3],
     search: { provider: 'local' },

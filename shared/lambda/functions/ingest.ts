@@ -31,7 +31,7 @@ export interface IngestFunctionOptions extends ReadOptions {
 }
 
 /**
- * Stores the records of an SQS event. A sweep reads requeued unreadable records again.
+ * An ingest function, which stores the records of an SQS event. A sweep reads requeued unreadable records again.
  * Rejects with `ConfigurationError` for any other event.
  */
 export type IngestFunction = (event: unknown, context?: InvocationContext) => Promise<SqsBatchResponse>;

@@ -66,7 +66,7 @@ const rules = {
   serializeKeys: flag,
 };
 
-/** Returns the records that stay on the queue. Its trigger must have `ReportBatchItemFailures` on. */
+/** A consumer function, which returns the records that stay on the queue. Its trigger must have `ReportBatchItemFailures` on. */
 export type SqsConsumerFunction = (event: unknown, context?: InvocationContext) => Promise<SqsBatchResponse>;
 
 /** Binds `sqsConsumer` to an engine. It checks options at once, and connects at the first event. */

@@ -26,7 +26,7 @@ export interface TransactionalContext<Tx, Messages extends Catalogue = Catalogue
 }
 
 /**
- * The same with `inbox` and `outbox.cancel`, which are always there. You ask middy for this type, because middy also
+ * `TransactionalContext` with `inbox` and `outbox.cancel`, which are always there. You ask middy for this type, because middy also
  * demands it of every test that calls the handler.
  *
  * @example middy<Event, Result, Error, Context & FullTransactionalContext<PostgresTx>>().use(transactional())

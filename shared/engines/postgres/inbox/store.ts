@@ -28,7 +28,7 @@ import { receipts } from './receipts.ts';
 import { failing, releasing, renew } from './settle.ts';
 import { surveyStatements } from './survey.ts';
 
-/** The inbox on PostgreSQL. */
+/** The inbox store on PostgreSQL. */
 export function postgresInboxStore(
   database: InboxDatabase,
   tables: PostgresTables | Names = {},

@@ -25,7 +25,7 @@ import { renew } from './renew.ts';
 import { failing, markProcessed, markUnderKey, releasing } from './settle.ts';
 import { surveyStatements } from './survey.ts';
 
-/** The inbox on SQL Server. */
+/** The inbox store on SQL Server. */
 export function sqlServerInboxStore<Tx>(
   database: InboxDatabase<Tx>,
   tables: TableOptions | Names = {},

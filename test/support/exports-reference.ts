@@ -1,0 +1,93 @@
+/** Writes the generated part of docs/exports.md: what each entry point of package.json exports. */
+import { entriesOf } from '../releases/entries.ts';
+import { type Declared, exportsOf, isType } from './exports.ts';
+import { code, isDeprecated, prose, table } from './reference-text.ts';
+
+/** The order of the page. An entry point that is not listed follows these. */
+const FIRST_ENTRIES = [
+  'relaybox/postgres/lambda',
+  'relaybox',
+  'relaybox/cdk',
+  'relaybox/testing',
+  'relaybox/postgres',
+  'relaybox/postgres/host',
+  'relaybox/sqlserver/lambda',
+  'relaybox/sqlserver',
+  'relaybox/sqlserver/host',
+];
+
+/** What most programs need, in the order in which a table lists it. Other names follow alphabetically. */
+const FIRST_NAMES = `
+  withTransaction transactional inboxHandler inboxBatchHandler sqsConsumer defineMessages messageId
+  Rejected RetryAfter NotYet Unavailable Throttled RelayboxError Relaybox Database Destination handlerCode
+  testRelaybox testMessage testTools postgresOutbox postgresInbox sqlServerOutbox sqlServerInbox
+  startRelay startIngest startHandlers outboxStoreContract inboxStoreContract
+  Message NewMessage TransactionTools FullHandlerContext MessageHandler RelayboxProps HandlerProps
+`
+  .trim()
+  .split(/\s+/);
+
+function rank(first: readonly string[], name: string): number {
+  return first.includes(name) ? first.indexOf(name) : first.length;
+}
+
+function byNeed(a: Declared, b: Declared): number {
+  return rank(FIRST_NAMES, a.name) - rank(FIRST_NAMES, b.name) || a.name.localeCompare(b.name, 'en');
+}
+
+const entries = entriesOf('.')
+  .sort((a, b) => rank(FIRST_ENTRIES, a.specifier) - rank(FIRST_ENTRIES, b.specifier))
+  .map(({ specifier, module }) => {
+    const all = exportsOf(`${module}.ts`).sort(byNeed);
+    return { specifier, current: all.filter((each) => !isDeprecated(each)), old: all.filter(isDeprecated) };
+  });
+
+/** A full stop or question mark between backticks ends no sentence. */
+function firstSentence(text: string): string {
+  return /^(`[^`]*`|[^`])*?[.?](?=\s|$)/.exec(text)?.[0] ?? text;
+}
+
+function row(declared: Declared): string[] {
+  const { name, file, node } = declared;
+  const isConstruct = file.startsWith('infra/') && node.type === 'ClassDeclaration';
+  const target = isConstruct ? `construct.md#members-of-${name.toLowerCase()}` : `../${file}`;
+  return [`[${code(name)}](${target})`, firstSentence(prose(declared))];
+}
+
+function currentTables(current: readonly Declared[]): string[] {
+  const values = current.filter((each) => !isType(each));
+  return [
+    table(['Function, class or constant', 'Description'], values.map(row)),
+    table(['Type', 'Description'], current.filter(isType).map(row)),
+  ];
+}
+
+/** Names with the same advice share a row. */
+function deprecatedRows(specifier: string, old: readonly Declared[]): string[][] {
+  const byAdvice = Map.groupBy(old, ({ tags }) => tags.get('deprecated') ?? '');
+  return [...byAdvice].map(([advice, group]) => [
+    code(specifier),
+    group.map(({ name }) => code(name)).join(', '),
+    advice,
+  ]);
+}
+
+export function exportsReference(): string {
+  const deprecated = entries.flatMap(({ specifier, old }) => deprecatedRows(specifier, old));
+  const blocks = [
+    ...entries.flatMap(({ specifier, current }) => [`## ${specifier}`, ...currentTables(current)]),
+    '## Deprecated names',
+    'These names [keep working](versions.md#two-promises), but new code does not need them.',
+    table(['Entry point', 'Names', 'Advice'], deprecated),
+  ];
+  return `${blocks.join('\n\n')}\n`;
+}
+
+/** The exports that the page would leave blank. */
+export function exportsWithoutComment(): string[] {
+  const blank = entries.flatMap(({ current, old }) => [
+    ...current.filter(({ summary }) => !summary),
+    ...old.filter(({ tags }) => !tags.get('deprecated')),
+  ]);
+  return blank.map(({ name, file }) => `${name} in ${file}`);
+}
