@@ -6,6 +6,7 @@ const OPTIONAL =
 const OMISSIBLE =
   'Programs can make these and read each member. Only a copy of the type that requires `withClient` or an identity flag refuses them.';
 const GENERIC = 'The compiler cannot relate two copies of this signature. The files in `programs` call it.';
+const ONLY_TYPE = 'Only its type is exported, so no program can call this constructor.';
 const FAULTS = 'The type lists the faults in order, and the list grew. Every earlier name is still a fault.';
 
 export const acceptedInApi: Accepted = {
@@ -44,16 +45,29 @@ export const acceptedInApi: Accepted = {
     [/ (Migration|Schema)Report is gone or/, OMISSIBLE],
     [/ inboxFaults is gone or/, FAULTS],
     [/ defineMessages is gone or/, GENERIC],
-    [/ TestRelaybox refuses/, 'Only its type is exported, so no program can call this constructor.'],
+    [/ TestRelaybox refuses/, ONLY_TYPE],
   ],
   '0.3.0': [
     [/ ((Migration|Schema)Report|PostgresDatabase) is gone or/, OMISSIBLE],
     [/ defineMessages is gone or/, GENERIC],
+    [/ TestRelaybox refuses/, ONLY_TYPE],
   ],
-  '0.4.0': [[/ defineMessages is gone or/, GENERIC]],
-  '0.5.0': [[/ defineMessages is gone or/, GENERIC]],
-  '0.6.0': [[/ defineMessages is gone or/, GENERIC]],
-  '0.7.0': [[/ defineMessages is gone or/, GENERIC]],
+  '0.4.0': [
+    [/ defineMessages is gone or/, GENERIC],
+    [/ TestRelaybox refuses/, ONLY_TYPE],
+  ],
+  '0.5.0': [
+    [/ defineMessages is gone or/, GENERIC],
+    [/ TestRelaybox refuses/, ONLY_TYPE],
+  ],
+  '0.6.0': [
+    [/ defineMessages is gone or/, GENERIC],
+    [/ TestRelaybox refuses/, ONLY_TYPE],
+  ],
+  '0.7.0': [
+    [/ defineMessages is gone or/, GENERIC],
+    [/ TestRelaybox refuses/, ONLY_TYPE],
+  ],
 };
 
 export const acceptedInCli: Accepted = {

@@ -240,3 +240,17 @@ describe('relaybox_add as the first statement of an implicit transaction, as JDB
     expect(await db.rows('outbox')).toHaveLength(stored);
   });
 });
+
+test("relaybox_add ends its caller's batch at a lock timeout", async () => {
+  const [id] = await db.add([message()]);
+  await db.within(open.tx).update('outbox', { payload: '2' });
+  const waiter = await db.begin();
+  const batch = `SET LOCK_TIMEOUT 0; EXEC relaybox_add N'orders', N'a', N'1', @id = @p1; EXEC relaybox_add N'orders', N'b', N'1';`;
+  try {
+    await expect(waiter.tx.query(batch, [id])).rejects.toMatchObject({ number: 1222 });
+    await open.commit();
+    expect(await db.within(waiter.tx).count('outbox')).toBe(1);
+  } finally {
+    await waiter.rollback();
+  }
+});

@@ -1,5 +1,6 @@
 import { eraseOperations } from './erase.ts';
 import { inboxOperations } from './inbox.ts';
+import { jobOperations } from './jobs.ts';
 import type { Operation } from './operation.ts';
 import { outboxOperations } from './outbox.ts';
 import { sharedRowOperations } from './shared-row.ts';
@@ -12,4 +13,5 @@ export const operations: readonly Operation[] = [
   ...outboxOperations,
   ...eraseOperations,
   ...sharedRowOperations,
+  ...jobOperations,
 ];

@@ -10,6 +10,7 @@ type Thing =
   | `inbox ${'key a' | 'keys a and b' | 'id x' | 'lane'}`
   | `outbox ${'key k' | 'ids x and y' | 'reminder' | 'lane'}`
   | `row ${'before' | 'after'} an add`
+  | `inbox ${'waiting' | 'due'} job`
   | 'receipt';
 
 export interface Operation {

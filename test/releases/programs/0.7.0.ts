@@ -1,6 +1,13 @@
 // Types as programs for 0.7.0 make and read them.
 import { defineMessages } from 'relaybox';
-import { withTransaction } from 'relaybox/postgres/lambda';
+import {
+  type BoundInbox,
+  type FullHandlerContext,
+  type FullTransactionalContext,
+  type PostgresTx,
+  type TransactionTools,
+  withTransaction,
+} from 'relaybox/postgres/lambda';
 import * as z from 'zod';
 
 const messages = defineMessages({ placed: { destination: 'orders', schema: z.object({ id: z.string() }) } });
@@ -10,3 +17,10 @@ export const added: Promise<{ readonly added: boolean }> = withTransaction(
   ({ outbox }) => outbox.add({ messageType: 'placed', payload: { id: '1' } }),
   { messages },
 );
+
+// A test's stand-ins have no `inbox.cancel`.
+declare const inbox: BoundInbox;
+declare const others: Omit<FullHandlerContext, 'inbox'>;
+export const context: FullHandlerContext = { ...others, inbox };
+export const tools: TransactionTools<PostgresTx> = context;
+export const ofMiddy: FullTransactionalContext<PostgresTx> = { relaybox: tools };

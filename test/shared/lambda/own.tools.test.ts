@@ -126,6 +126,23 @@ test('a handler adds a job in its transaction, if the store has add', async () =
   expect(await effects()).toEqual(['job-1']);
 });
 
+test('a delay and a cancel are refused, because the store would run the job at once', async () => {
+  const { store } = await memoryInbox();
+  const job = { source: 'me', id: 'job-1', messageType: 'job', payload: 1 };
+  const errors: unknown[] = [];
+  const note = (error: unknown) => errors.push(error);
+  await sqsConsumer({ store }, async (_, { inbox }) => {
+    await inbox.add({ ...job, delaySeconds: 60 }).catch(note);
+    await inbox.add({ ...job, sendAt: new Date() }).catch(note);
+    await Object(inbox).cancel(job).catch(note);
+  })(sqsEvent({ messageType, payload: {} }));
+  expect(errors).toMatchObject([
+    { field: 'delaySeconds' },
+    { field: 'sendAt' },
+    { name: 'ConfigurationError' },
+  ]);
+});
+
 test('on a store without throttle, a throttled message waits alone and keeps its attempt', async () => {
   const inbox = await memoryInbox();
   const { throttle, ...store } = methodsOf(inbox.store);

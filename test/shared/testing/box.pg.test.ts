@@ -10,6 +10,7 @@ import {
   inboxHandler,
   sqsConsumer,
   transactional,
+  withTransaction,
 } from '../../../shared/lambda/postgres/index.ts';
 import {
   eventBridgeEvent,
@@ -231,4 +232,21 @@ test.each([
   payload.n = '2';
   await delivered;
   expect(await effects()).toEqual([1]);
+});
+
+test('advance makes a delayed job due, and it can be cancelled until then', async () => {
+  const handlers = [inboxHandler({ messageType: 'billed', messages }, note)];
+  const job = (n: string) =>
+    ({ source: 'me', id: n, messageType: 'billed', payload: { n }, delaySeconds: 3 * 86_400 }) as const;
+  const cancel = (n: string) =>
+    withTransaction(({ inbox }) => inbox.cancel(job(n)), { context: box.context() });
+  await withTransaction(({ inbox }) => inbox.add([job('1'), job('2')]), { messages, context: box.context() });
+  await box.advance('2d');
+  await box.runUntilIdle({ handlers });
+  expect(await cancel('1')).toBe('cancelled');
+  expect(await box.received()).toMatchObject([{ id: '2', outcome: 'waiting' }]);
+  await box.advance('1d');
+  expect(await cancel('2')).toBe('too-late');
+  await box.runUntilIdle({ handlers });
+  expect(await effects()).toEqual([2]);
 });

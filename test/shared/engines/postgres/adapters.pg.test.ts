@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { postgresInbox, postgresOutbox } from '../../../../shared/engines/postgres/index.ts';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { postgresInbox, postgresNames, postgresOutbox } from '../../../../shared/engines/postgres/index.ts';
+import { migrationSteps } from '../../../../shared/engines/postgres/schema/migration-steps.ts';
 import { ConfigurationError, type NewMessage } from '../../../../shared/index.ts';
 import { closeConnections } from '../../../../shared/lambda/postgres/index.ts';
 import { compile } from '../../../support/compile.ts';
@@ -30,6 +31,14 @@ const column = async (text: string) => (await db.pool.query({ text, rowMode: 'ar
 const stored = (expression = 'payload::json') =>
   column(`SELECT ${expression} FROM outbox_messages ORDER BY sequence`);
 const fail = () => Promise.reject(new Error('Changed my mind'));
+
+/** Runs the steps that define the routines, up to this version of the schema. */
+async function installRoutines(upTo = Number.POSITIVE_INFINITY): Promise<void> {
+  const steps = migrationSteps(postgresNames()).filter(
+    ({ name, version }) => name === 'routines' && version <= upTo,
+  );
+  await db.pool.query(steps.map(({ text }) => text).join('\n'));
+}
 
 async function expectCommitted(...ids: string[]) {
   expect(await column('SELECT id FROM orders ORDER BY id')).toEqual(ids);
@@ -80,6 +89,16 @@ describe.each(libraries)('add in a transaction of $name', ({ open }) => {
     expect(
       await column(`SELECT payload::json FROM inbox_messages WHERE external_message_id = '${webhook.id}'`),
     ).toEqual(['a?b $1']);
+  });
+
+  test('delays and cancels a job, and says to migrate if the routine knows no delay', async () => {
+    const job = { source: 'me', id: 'a?b $1', messageType: 'remind', payload: 1, delaySeconds: 86_400 };
+    const add = () => root.transaction((tx) => postgresInbox().add(tx.executor(), job));
+    await add();
+    expect(await root.transaction((tx) => postgresInbox().cancel(tx.executor(), job))).toBe('cancelled');
+    onTestFinished(() => installRoutines());
+    await installRoutines(13);
+    await expect(add()).rejects.toMatchObject({ name: 'SchemaError' });
   });
 
   test('rolls back with it', async () => {

@@ -6,12 +6,35 @@ import {
   fromPrisma,
   fromTypeOrm,
 } from '../../../../shared/engines/sqlserver/adapters.ts';
+import { sqlServerInbox } from '../../../../shared/engines/sqlserver/inbox/add.ts';
 import { NO_TRANSACTION, sqlServerOutbox } from '../../../../shared/engines/sqlserver/producer.ts';
 import { messageId } from '../../../../shared/message/id.ts';
 import { errorWith } from '../../../support/errors.ts';
 
 const message = { destination: 'orders', messageType: 'order.placed', payload: { orderId: '1' } };
 const text = "SELECT @p1, @p2, @p1, [a@p1?], N'@p2?' -- @p1?";
+
+describe('the inbox on SQL Server', () => {
+  const job = { source: 'me', id: 'job', messageType: 'remind', payload: 1 };
+
+  it('passes a second argument only for a delay, and says to migrate if the procedure refuses it', async () => {
+    const tooMany = Object.assign(new Error('Too many arguments specified.'), { number: 8144 });
+    const tx = {
+      query: async (call: string) => (call.endsWith(' @p1;') ? { rows: [] } : Promise.reject(tooMany)),
+    };
+    await sqlServerInbox().add(tx, job);
+    for (const delay of [{ delaySeconds: 1 }, { sendAt: new Date() }])
+      await expect(sqlServerInbox().add(tx, { ...job, ...delay })).rejects.toMatchObject({
+        name: 'SchemaError',
+      });
+  });
+
+  it('does not cancel by an id that the procedure would cut short', async () => {
+    const tx = { query: async () => ({ rows: [{ outcome: 'cancelled' }] }) };
+    expect(await sqlServerInbox().cancel(tx, { ...job, id: '😀'.repeat(150) })).toBe('cancelled');
+    expect(await sqlServerInbox().cancel(tx, { ...job, id: '😀'.repeat(151) })).toBe('unknown');
+  });
+});
 
 describe('the outbox on SQL Server', () => {
   it('takes an mssql Transaction, and answers what was added', async () => {

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { inboxStatements } from '../../../support/sqlserver-inbox-statements.ts';
 import { bare, names } from '../../../support/sqlserver-statements.ts';
+import { procedures } from './columns/schema.ts';
 
 /** How many statements of a batch name one of our tables. */
 function statementsThatLock(text: string): number {
@@ -15,4 +16,13 @@ test('a batch that could wait for several locks in a transaction stops at its fi
   const runningOn = batches.filter(({ text }) => !/^\s*BEGIN TRY.*THROW;\s*END CATCH;$/s.test(text));
   expect(batches.length).toBeGreaterThan(10);
   expect([...new Set(runningOn.map(({ by }) => by))]).toEqual([]);
+});
+
+test.each(procedures(names))('$by stops at its first error', ({ text }) => {
+  const body = text.replace(/--.*/g, '').replace(/^.*?\nBEGIN\b/s, '');
+  const statements = body.replace(/BEGIN TRY.*THROW;\s*END CATCH;/s, '').split(';');
+  const runningOn = statements.filter(
+    (statement, place) => statement.includes(names.schema) && !statements[place + 1]?.includes('@@ERROR'),
+  );
+  expect(runningOn).toEqual([]);
 });

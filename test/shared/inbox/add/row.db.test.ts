@@ -54,7 +54,3 @@ it.each([
 it.each(['', '-1', '1.5', 'many', 3, null])('refuses the hop count %j', (count) => {
   expect(() => toInboxRow({ ...message, ...hops(count) }, { headers: {} })).toThrow('a string of digits');
 });
-
-it.each([{ delaySeconds: 60 }, { sendAt: new Date(0) }])('leads from %j to the guide for jobs', (time) => {
-  expect(() => toInboxRow({ ...message, ...time }, { headers: {} })).toThrow('run-background-jobs.md');
-});

@@ -183,6 +183,13 @@ export const scenes: readonly Scene[] = [
     jobs: { publish: ['flat', relay(() => 1_000)] },
   },
   {
+    name: 'inbox, due beside delayed',
+    size: 1_000,
+    fill: (size) =>
+      rows('inbox', size, delayed) + rows('inbox', 20) + rows('inbox', 20, { next_attempt_at_utc: longAgo }),
+    jobs: { handle: ['flat', handler(40)] },
+  },
+  {
     name: 'outbox, one blocked key',
     size: 1_000,
     fill: (size) =>

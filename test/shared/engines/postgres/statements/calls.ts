@@ -5,6 +5,7 @@ import pg from 'pg';
 import { assert, vi } from 'vitest';
 import type { PostgresDatabase } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import { execute } from '../../../../../shared/engines/postgres/driver/execute.ts';
+import { cancelRow } from '../../../../../shared/engines/postgres/inbox/add.ts';
 import {
   claimFollowers,
   claimHeads,
@@ -62,6 +63,7 @@ export async function producer(database: PostgresDatabase, note: Note): Promise<
   await add('one message with sendAt', [outboxRow({ sendAt: '2030-01-01T00:00:00Z' })]);
   await note('producer: cancel', async () => postgresProducer(names).cancel?.(transaction.executor, id));
   await note('producer: inbox.add', () => postgresInboxStore(database, names).add(transaction, [inboxRow()]));
+  await note('producer: inbox.cancel', () => cancelRow(transaction.executor, names, inboxRow()));
   await transaction.rollback();
 }
 

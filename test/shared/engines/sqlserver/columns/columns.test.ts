@@ -17,7 +17,7 @@ const statements = [...sent, ...routines, { by: 'record a step', text: recordSql
 
 const ofNewOutboxRow = 'LockedUntilUtc ProcessedAtUtc LastError BlocksKey ErasedAtUtc';
 const ofInboxCopy =
-  'NextAttemptAtUtc LockedUntilUtc LockToken LostLeases FinalAttempt BlocksKey Identity LaneDigest KeyDigest Replays ErasedAtUtc';
+  'LockedUntilUtc LockToken LostLeases FinalAttempt BlocksKey Identity LaneDigest KeyDigest Replays ErasedAtUtc';
 /** What each INSERT of a message may leave out: columns that are computed, have a default, or are written later. */
 const leftOut = new Map<string, Record<string, string>>([
   [
@@ -32,9 +32,9 @@ const leftOut = new Map<string, Record<string, string>>([
   [
     names.inbox,
     {
-      ingest: `${ofInboxCopy} RetryCount Attempts`,
+      ingest: `${ofInboxCopy} NextAttemptAtUtc RetryCount Attempts`,
       relaybox_inbox_add: `${ofInboxCopy} RetryCount Attempts`,
-      requeue: ofInboxCopy,
+      requeue: `${ofInboxCopy} NextAttemptAtUtc`,
     },
   ],
   [names.outboxArchive, { 'settle archive': 'ErasedAtUtc' }],
@@ -53,7 +53,7 @@ describe('the statements and procedures of SQL Server', () => {
       [...batchOf(text).problems].map((problem) => `${by}: ${problem}`),
     );
     expect([...new Set(problems)]).toEqual([]);
-    expect(routines.length).toBeGreaterThanOrEqual(3);
+    expect(routines.length).toBeGreaterThanOrEqual(4);
   });
 
   it('insert every field of a message', () => {
@@ -73,15 +73,19 @@ describe('the statements and procedures of SQL Server', () => {
     { by: 'add', parameter: 0 },
     { by: 'ingest', parameter: 1 },
     { by: 'inbox.add', parameter: 0, routine: 'relaybox_inbox_add' },
+    { by: 'inbox.add with a delay', parameter: 0, routine: 'relaybox_inbox_add' },
+    { by: 'inbox.cancel', parameter: 0, routine: 'relaybox_inbox_cancel' },
   ])('take every field from the JSON that "$by" sends', ({ by, parameter, routine }) => {
     const call = sent.find((one) => one.by === by);
-    const [row] = JSON.parse(String(call?.values[parameter]));
+    const [row] = [JSON.parse(String(call?.values[parameter]))].flat();
     const text = (routine ? routines.find((one) => one.by === routine) : call)?.text ?? '';
     const isTaken = (field: string) =>
       routine ? new RegExp(`'\\$(?:\\[0\\])?\\.${field}'`).test(text) : text.includes(`.[${field}]`);
     const ignored = Object.keys(row).filter((field) => !isTaken(field));
     // The procedure computes the identity itself.
-    expect(ignored, `Fields that "${by}" sends in vain`).toEqual(routine ? ['identity'] : []);
+    expect(ignored, `Fields that "${by}" sends in vain`).toEqual(
+      routine === 'relaybox_inbox_add' ? ['identity'] : [],
+    );
   });
 
   it('select what the engine and the stores read', () => {

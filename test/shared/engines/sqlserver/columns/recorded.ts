@@ -1,5 +1,5 @@
 /** Runs SQL Server's code on a stand-in that answers each statement with exactly the columns that it selects. */
-import { addRows } from '../../../../../shared/engines/sqlserver/inbox/add.ts';
+import { addRows, cancelRow } from '../../../../../shared/engines/sqlserver/inbox/add.ts';
 import { ingestRows } from '../../../../../shared/engines/sqlserver/inbox/ingest.ts';
 import { sqlServerOperations } from '../../../../../shared/engines/sqlserver/operations/operations.ts';
 import { sqlServerOutboxStore } from '../../../../../shared/engines/sqlserver/outbox/store.ts';
@@ -76,6 +76,11 @@ async function otherStatements(answering: Answering): Promise<Sent[]> {
   await addRows(database('inbox.add'), names, [message], {
     alsoLock: [{ ...message, partitionKey: 'other' }],
   });
+
+  await addRows(database('inbox.add with a delay'), names, [
+    { ...inboxRow(), delaySeconds: 1, sendAt: '2030-01-01T00:00:00.000Z' },
+  ]);
+  await cancelRow(database('inbox.cancel'), names, { consumer: '', source: 's', externalMessageId: 'i' });
 
   const duplicate = Object.assign(new Error('Duplicate key'), { number: 2601 });
   const refusing = database('ingest beside the legacy index', (statement, rows) => {

@@ -2,13 +2,18 @@ import { describe, expect, it } from 'vitest';
 import { migrationSql } from '../../../../../shared/engines/sqlserver/schema/migration-sql.ts';
 import { inboxStatements } from '../../../../support/sqlserver-inbox-statements.ts';
 import { names, outboxStatements } from '../../../../support/sqlserver-statements.ts';
+import { procedures } from '../columns/schema.ts';
 import { actorsOf, table } from './actors.ts';
 import { findings } from './rules.ts';
 
 // To add a statement, call its method in statements.ts or inbox-statements.ts, run this file with `--update`, and read
 // the change in locks.txt. `actors.ts` gives it a role by its name.
 
-const sent = [...(await outboxStatements()), ...(await inboxStatements())];
+/** A procedure runs in its caller's transaction. A semicolon in a comment would look like the end of a statement. */
+const cancels = procedures(names)
+  .filter(({ by }) => by.endsWith('cancel'))
+  .map(({ by, text }) => ({ by, text: text.replace(/--.*/g, ''), values: [], transaction: by }));
+const sent = [...(await outboxStatements()), ...(await inboxStatements()), ...cancels];
 const migrations = migrationSql(names);
 const actors = actorsOf(sent, { names, migrations });
 

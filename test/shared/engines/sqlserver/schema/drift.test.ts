@@ -5,7 +5,7 @@ import { migrationSteps } from '../../../../../shared/engines/sqlserver/schema/m
 
 const steps = migrationSteps(sqlServerNames({ outboxTable: "o'b x" }));
 const all = expectations(steps);
-const PROCEDURES = 3;
+const PROCEDURES = 4;
 const about = (text: string) => all.find(({ what }) => what.includes(text));
 
 test('everything that the migrations create under a guard is expected, with a complete test and repair', () => {
