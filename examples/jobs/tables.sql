@@ -1,2 +1,3 @@
-CREATE TABLE invoices (id text PRIMARY KEY, paid boolean NOT NULL DEFAULT false, reminder_id uuid);
+-- The status is open, pending, declined, failed or paid.
+CREATE TABLE invoices (id text PRIMARY KEY, status text NOT NULL DEFAULT 'open');
 CREATE TABLE reminders (invoice_id text NOT NULL);

@@ -30,16 +30,20 @@ test('the jobs example compiles, and passes its own tests', async () => {
   const folder = copyOfExample();
   // Our sources need a newer library than the package's declarations do.
   await node(folder, resolve('node_modules/typescript/bin/tsc'), '--lib', 'es2024');
-  expect(await node(folder, '--test')).toContain('pass 9');
+  expect(await node(folder, '--test')).toContain('pass 11');
 });
 
-test('under relaybox local, a flaky card is charged once, and an unpaid invoice gets its reminder', async () => {
+test('under relaybox local, jobs are retried, polled and delayed, with no queue but the wake queues', async () => {
   const folder = copyOfExample();
   const payments = new Payments();
   vi.stubEnv('PAYMENTS_PORT', new URL(await payments.start()).port);
   onTestFinished(() => payments.stop().then(() => void vi.unstubAllEnvs()));
   vi.stubEnv('CDK_OUTDIR', 'cdk.out');
   await node(folder, 'app.ts', '--laptop');
+  const { Resources } = JSON.parse(readFileSync(`${folder}/cdk.out/Billing.template.json`, 'utf8'));
+  const queues = Object.keys(Resources).filter((id) => Resources[id].Type === 'AWS::SQS::Queue');
+  expect(queues).not.toEqual([]);
+  expect(queues.filter((id) => !id.includes('Wake'))).toEqual([]);
   const args = ['--app', 'cdk.out', '--migrations', 'tables.sql'];
   const run = local([...args, '--port', '0', '--no-watch', '--json'], folder);
   const { http, databases } = JSON.parse((await run.says(/^\{"http".*\}$/m))[0]);
@@ -49,9 +53,14 @@ test('under relaybox local, a flaky card is charged once, and an unpaid invoice 
   vi.stubEnv('WEBHOOK_URL', `${http}/Webhook`);
   await node(folder, 'laptop/send.ts', 'invoice.issued', 'A1', 'expired');
   await node(folder, 'laptop/send.ts', 'invoice.issued', 'A2', 'flaky');
-  await eventually('SELECT id FROM invoices WHERE paid').toEqual([{ id: 'A2' }]);
+  await node(folder, 'laptop/send.ts', 'invoice.issued', 'A3', 'slow');
+  await eventually("SELECT id FROM invoices WHERE status = 'paid' ORDER BY id").toEqual([
+    { id: 'A2' },
+    { id: 'A3' },
+  ]);
   await eventually("SELECT FROM reminders WHERE invoice_id = 'A1'").toHaveLength(1);
-  expect([...payments.charges.values()]).toEqual(['A2']);
+  expect([...payments.charges.values()].sort()).toEqual(['A2', 'A3']);
+  expect(await (await fetch(`${http}/Invoice?id=A1`)).json()).toEqual({ id: 'A1', status: 'declined' });
   expect(run.output.text).not.toMatch(/\[Warning at|no handler for/);
   run.child.kill('SIGINT');
   expect(await run.ended).toBe(0);

@@ -1,23 +1,28 @@
-import { inboxHandler, Unavailable } from 'relaybox/postgres/lambda';
-import { lockIfOpen, markPaid } from './invoices.ts';
+import { inboxHandler } from 'relaybox/postgres/lambda';
+import { lockIfUnpaid, markPaid } from './invoices.ts';
 import { messages } from './messages.ts';
+import { callPayments } from './payments.ts';
+import { onFailed, setStatus } from './status.ts';
 
-export const handler = inboxHandler({ messages, messageType: 'charge.due' }, async (message, tools) => {
-  const { invoiceId } = message.payload;
-  if (!(await lockIfOpen(tools, invoiceId))) return;
+export const handler = inboxHandler(
+  { messages, messageType: 'charge.due', onFailed },
+  async ({ id, payload }, tools) => {
+    const { invoiceId } = payload;
+    if (!(await lockIfUnpaid(tools, invoiceId))) return;
 
-  const response = await fetch(`${process.env.PAYMENTS_URL}/charges`, {
-    method: 'POST',
-    // A retry sends the same key, so the service charges the card only once.
-    headers: { 'Idempotency-Key': message.id, 'Content-Type': 'application/json' },
-    body: JSON.stringify(message.payload),
-    signal: tools.signal,
-  }).catch((cause) => {
-    throw new Unavailable('payments', { cause });
-  });
+    const result = await callPayments('/charges', {
+      method: 'POST',
+      // A retry sends the same key, so the service charges the card only once.
+      headers: { 'Idempotency-Key': encodeURI(id), 'Content-Type': 'application/json' },
+      body: JSON.stringify(payload),
+      signal: tools.signal,
+    });
+    if (result === 'paid') await markPaid(tools, invoiceId);
+    else await setStatus(tools.tx, invoiceId, result);
 
-  if (response.ok) await markPaid(tools, invoiceId);
-  else if (response.status === 402) tools.logger.info('The card was declined', { invoiceId });
-  else if (response.status === 503) throw new Unavailable('payments');
-  else throw new Error(`Payments answered ${response.status}`);
-});
+    if (result === 'pending') {
+      const check = { source: 'billing', id: `check/${invoiceId}`, payload: { invoiceId } };
+      await tools.inbox.add({ ...check, messageType: 'charge.check' });
+    }
+  },
+);

@@ -1,21 +1,20 @@
-import type { FullHandlerContext } from 'relaybox/postgres/lambda';
+import type { FullBoundInbox, FullHandlerContext } from 'relaybox/postgres/lambda';
 import type { messages } from './messages.ts';
 
-type Tools = FullHandlerContext<typeof messages>;
+type Tools = FullHandlerContext<typeof messages> & { inbox: FullBoundInbox<typeof messages> };
 
 /** Marks an invoice as paid and cancels its reminder. Both commit, or neither does. */
-export async function markPaid({ tx, outbox }: Tools, invoiceId: string): Promise<void> {
+export async function markPaid({ tx, inbox }: Tools, invoiceId: string): Promise<void> {
   // Webhooks arrive in any order, so the invoice may not be there yet.
-  const { rows } = await tx.query(
-    `INSERT INTO invoices (id, paid) VALUES ($1, true)
-     ON CONFLICT (id) DO UPDATE SET paid = true RETURNING reminder_id`,
+  await tx.query(
+    "INSERT INTO invoices (id, status) VALUES ($1, 'paid') ON CONFLICT (id) DO UPDATE SET status = 'paid'",
     [invoiceId],
   );
-  if (rows[0].reminder_id) await outbox.cancel(rows[0].reminder_id);
+  await inbox.cancel({ source: 'billing', id: `reminder/${invoiceId}` });
 }
 
-/** Locks an open invoice, so that it stays open until the transaction ends. */
-export async function lockIfOpen({ tx }: Tools, invoiceId: string): Promise<boolean> {
-  const open = await tx.query('SELECT FROM invoices WHERE id = $1 AND NOT paid FOR UPDATE', [invoiceId]);
-  return open.rowCount === 1;
+/** Locks an unpaid invoice, so that it stays unpaid until the transaction ends. */
+export async function lockIfUnpaid({ tx }: Tools, invoiceId: string): Promise<boolean> {
+  const unpaid = "SELECT FROM invoices WHERE id = $1 AND status <> 'paid' FOR UPDATE";
+  return (await tx.query(unpaid, [invoiceId])).rowCount === 1;
 }

@@ -8,7 +8,8 @@ export const messages = defineMessages({
   // The webhook's events.
   'invoice.issued': { schema: Invoice },
   'invoice.paid': { schema: InvoiceId },
-  // Our own jobs. Only one that waits needs a destination.
+  // Our own jobs.
   'charge.due': { schema: Invoice },
-  'reminder.due': { schema: InvoiceId, destination: 'jobs' },
+  'charge.check': { schema: InvoiceId },
+  'reminder.due': { schema: InvoiceId },
 });

@@ -1,9 +1,9 @@
 import { inboxHandler } from 'relaybox/postgres/lambda';
-import { lockIfOpen } from './invoices.ts';
+import { lockIfUnpaid } from './invoices.ts';
 import { messages } from './messages.ts';
 
 export const handler = inboxHandler({ messages, messageType: 'reminder.due' }, async ({ payload }, tools) => {
   // A reminder whose time had come could not be cancelled any more.
-  if (!(await lockIfOpen(tools, payload.invoiceId))) return;
+  if (!(await lockIfUnpaid(tools, payload.invoiceId))) return;
   await tools.tx.query('INSERT INTO reminders (invoice_id) VALUES ($1)', [payload.invoiceId]);
 });

@@ -2,7 +2,9 @@ import { signedEvent } from './accounting.ts';
 
 const [type, invoiceId, card] = process.argv.slice(2);
 if (!type || !invoiceId) {
-  console.error('Usage: npm run send <invoice.issued | invoice.paid> <invoice id> [good | flaky | expired]');
+  console.error(
+    'Usage: npm run send <invoice.issued | invoice.paid> <invoice id> [good | flaky | expired | slow | stuck]',
+  );
   process.exit(2);
 }
 const url = process.env.WEBHOOK_URL ?? 'http://127.0.0.1:3000/Webhook';

@@ -2,10 +2,12 @@ import assert from 'node:assert/strict';
 import { after, beforeEach, test } from 'node:test';
 import { testRelaybox } from 'relaybox/testing';
 import { handler as charge } from '../functions/charge.ts';
+import { handler as checkCharge } from '../functions/check-charge.ts';
 import { messages } from '../functions/messages.ts';
 import { handler as openInvoice } from '../functions/open-invoice.ts';
 import { handler as recordPayment } from '../functions/record-payment.ts';
 import { handler as remind } from '../functions/remind.ts';
+import { handler as showInvoice } from '../functions/show-invoice.ts';
 import { handler as webhook } from '../functions/webhook.ts';
 import { signedEvent } from '../laptop/accounting.ts';
 import { Payments } from '../laptop/payments.ts';
@@ -37,11 +39,16 @@ async function post(event: ReturnType<typeof signedEvent>): Promise<number> {
 
 async function wait(duration: Parameters<typeof box.advance>[0]): Promise<void> {
   await box.advance(duration);
-  await box.runUntilIdle({ handlers: [openInvoice, charge, recordPayment, remind] });
+  await box.runUntilIdle({ handlers: [openInvoice, charge, checkCharge, recordPayment, remind] });
+}
+
+async function statusOf(id: string): Promise<unknown> {
+  const { statusCode, body } = await showInvoice({ queryStringParameters: { id } }, box.context());
+  return body ? JSON.parse(body).status : statusCode;
 }
 
 const charged = () => [...payments.charges.values()];
-const paid = () => box.query('SELECT id FROM invoices WHERE paid');
+const paid = () => box.query("SELECT id FROM invoices WHERE status = 'paid'");
 const reminders = () => box.query('SELECT invoice_id FROM reminders');
 
 test('a webhook that arrives twice is stored once, and charged once', async () => {
@@ -75,6 +82,23 @@ test('a charge waits out an outage that is longer than its retries', async () =>
   assert.deepEqual(await paid(), [{ id: 'A1' }]);
 });
 
+test('a slow charge is polled until it is paid, and the route shows its status', async () => {
+  assert.equal(await statusOf('A1'), 404);
+  await post(signedEvent('invoice.issued', 'A1', 'slow'));
+  assert.equal(await statusOf('A1'), 'pending');
+  await wait('5s');
+  await wait('5s');
+  assert.equal(await statusOf('A1'), 'paid');
+  assert.deepEqual(await box.received('reminder.due'), []);
+});
+
+test('a charge that stays pending ends as failed', async () => {
+  await post(signedEvent('invoice.issued', 'A1', 'stuck'));
+  for (let check = 0; check < 120; check++) await wait('5s');
+  assert.equal(await statusOf('A1'), 'failed');
+  assert.equal((await box.failed()).length, 1);
+});
+
 test('an unpaid invoice gets a reminder after three days', async () => {
   await post(signedEvent('invoice.issued', 'A1', 'expired'));
   await wait('71h');
@@ -85,7 +109,7 @@ test('an unpaid invoice gets a reminder after three days', async () => {
 
 test('a payment cancels the reminder', async () => {
   await post(signedEvent('invoice.issued', 'A1', 'expired'));
-  assert.equal((await box.added('reminder.due')).length, 1);
+  assert.equal((await box.received('reminder.due')).length, 1);
   await post(signedEvent('invoice.paid', 'A1'));
   await wait('3d');
   assert.deepEqual(await box.received('reminder.due'), []);
@@ -105,7 +129,7 @@ test('an invoice whose payment is reported first gets no charge and no reminder'
   await post(signedEvent('invoice.issued', 'A1'));
   assert.deepEqual(await paid(), [{ id: 'A1' }]);
   assert.deepEqual(charged(), []);
-  assert.deepEqual(await box.added(), []);
+  assert.deepEqual(await box.received('reminder.due'), []);
 });
 
 test('a webhook that is sent again after a restore does not charge again', async () => {
