@@ -15,7 +15,6 @@ const box = await testRelaybox({
   url: inject('postgresUrl'),
   migrations: `
     CREATE TABLE ledger (payment_id text, cents int);
-    CREATE TABLE exported_pages (export_id text, page int);
     CREATE TABLE old_outbox (id bigint, type text, aggregate_id bigint, payload jsonb, sent_at timestamptz)`,
 });
 Object.assign(process.env, {
@@ -159,13 +158,6 @@ describe('the mappings', () => {
     );
   });
 });
-
-test('the long job runs past the hop limit to its end', async () => {
-  const { handler } = await foreign('long-job');
-  await box.deliver(handler, 'export.page', { exportId: 'e', page: 1, pages: 70 });
-  await box.runUntilIdle({ handlers: [handler] });
-  expect([(await box.query('SELECT FROM exported_pages')).length, await box.failed()]).toEqual([70, []]);
-}, 60_000);
 
 test('the ledger takes numeric and large ids once each, and leaves a payment without one', async () => {
   const { handler } = await migrate('ledger');

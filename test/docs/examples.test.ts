@@ -16,8 +16,8 @@ test("the guide to background jobs shows the example's own code", () => {
   ];
   expect(blocks.length).toBeGreaterThan(4);
   for (const [, file, code = ''] of blocks) {
-    if (file) expect(withExtensions(code)).toBe(read(`examples/jobs/${file}`));
-    else
+    if (file?.startsWith('functions/')) expect(withExtensions(code)).toBe(read(`examples/jobs/${file}`));
+    if (file === undefined)
       expect(read('examples/jobs/stack.ts').replace(/^ {4}/gm, '')).toContain(
         code.replace(/^import .*\n/gm, ''),
       );

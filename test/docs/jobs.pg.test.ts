@@ -1,0 +1,86 @@
+/** The parts of the guide to background jobs that are not in `examples/jobs`. */
+import { afterAll, beforeEach, expect, inject, test } from 'vitest';
+import { messageId } from '../../shared/index.ts';
+import { inboxHandler, withTransaction } from '../../shared/lambda/postgres/index.ts';
+import { testRelaybox } from '../../shared/testing/index.ts';
+import { cli } from '../support/cli.ts';
+import { extract } from '../support/guides.ts';
+
+const box = await testRelaybox({
+  url: inject('postgresUrl'),
+  migrations: 'CREATE TABLE exported_pages (export_id text, page int); CREATE TABLE reminders (id text)',
+});
+beforeEach(() => box.reset().then(() => box.query('TRUNCATE reminders')));
+afterAll(() => box.close());
+
+const fromGuide = (name: string) => import(`${extract('run-background-jobs')}/${name}.ts`);
+const transaction: typeof withTransaction = (work) => withTransaction(work, { context: box.context() });
+
+const DAY = 86_400;
+const jobOf = (invoiceId: string) => ({ source: 'billing', id: `reminder/${invoiceId}` });
+const reminder = (invoiceId: string) => ({
+  messageType: 'reminder.due',
+  payload: { invoiceId },
+  delaySeconds: 3 * DAY,
+});
+const addToInbox = (id: string) => transaction(({ inbox }) => inbox.add({ ...jobOf(id), ...reminder(id) }));
+
+const remind = inboxHandler<{ invoiceId: string }>({ messageType: 'reminder.due' }, ({ payload }, { tx }) =>
+  tx.query('INSERT INTO reminders VALUES ($1)', [payload.invoiceId]),
+);
+
+async function remindedAfter(days: number): Promise<unknown[]> {
+  await box.advance(`${days}d`);
+  await box.runUntilIdle({ handlers: [remind] });
+  return (await box.query('SELECT id FROM reminders ORDER BY id')).map(({ id }) => id);
+}
+
+test('a job that was moved runs only at its new time, and cannot be moved after that', async () => {
+  const { handler } = await fromGuide('postpone');
+  const request = { invoiceId: 'A', until: new Date(Date.now() + 5 * DAY * 1000).toISOString() };
+  await addToInbox('A');
+  expect(await handler(request, box.context())).toEqual({ moved: true });
+  expect(await remindedAfter(4)).toEqual([]);
+  expect(await remindedAfter(2)).toEqual(['A']);
+  expect(await handler(request, box.context())).toEqual({ moved: false });
+});
+
+test('a schedule that fires twice adds one job for each day', async () => {
+  const { handler } = await fromGuide('every-day');
+  for (const time of ['2027-03-01T06:00:00Z', '2027-03-01T06:00:09Z', '2027-03-02T06:00:00Z'])
+    await handler({ time }, box.context());
+  expect(await box.received()).toMatchObject([
+    { payload: { day: '2027-03-01' } },
+    { payload: { day: '2027-03-02' } },
+  ]);
+});
+
+test('the long job runs past the hop limit to its end', async () => {
+  const { handler } = await fromGuide('long-job');
+  await box.deliver(handler, 'export.page', { exportId: 'e', page: 1, pages: 70 });
+  await box.runUntilIdle({ handlers: [handler] });
+  expect([(await box.query('SELECT FROM exported_pages')).length, await box.failed()]).toEqual([70, []]);
+}, 60_000);
+
+test("during the switch from the outbox's delay, jobs in either box run once or are cancelled", async () => {
+  const cancel = (id: string) =>
+    transaction(async ({ inbox, outbox }) => [
+      await outbox.cancel(messageId(id)),
+      await inbox.cancel(jobOf(id)),
+    ]);
+  const listed = async () => (await cli(['list', '--destination', 'jobs', '--url', box.url])).stdout;
+  for (const id of ['old', 'old and paid'])
+    await transaction(({ outbox }) =>
+      outbox.add({ id: messageId(id), destination: 'jobs', ...reminder(id) }),
+    );
+  expect(await remindedAfter(1)).toEqual([]);
+
+  for (const id of ['new', 'new and paid']) await addToInbox(id);
+  expect(await cancel('old and paid')).toEqual(['cancelled', 'unknown']);
+  expect(await cancel('new and paid')).toEqual(['unknown', 'cancelled']);
+  expect(await listed()).toContain(messageId('old'));
+
+  expect(await remindedAfter(2)).toEqual(['old']);
+  expect(await listed()).not.toContain(messageId('old'));
+  expect(await remindedAfter(1)).toEqual(['new', 'old']);
+});
