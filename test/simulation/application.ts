@@ -1,4 +1,4 @@
-import { Rejected, RetryAfter, Throttled, Unavailable } from '../../shared/core/errors.ts';
+import { NotYet, Rejected, RetryAfter, Throttled, Unavailable } from '../../shared/core/errors.ts';
 import { inboxBatchHandlerFor } from '../../shared/lambda/functions/inbox-batch-handler.ts';
 import { type InboxHandlerFunction, inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
 import { type SqsConsumerFunction, sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
@@ -7,7 +7,7 @@ import type { HandlerContextOf, HandlerOf } from '../../shared/lambda/transactio
 import type { Message as Handled } from '../../shared/message/message.ts';
 import type { Process } from './clock.ts';
 import { type SimulatedTx, simulatedEngine } from './database.ts';
-import { forInbox, forOutbox, newMessages, noteCommit } from './messages.ts';
+import { forInbox, forOutbox, newMessages, noteCancel, noteCommit } from './messages.ts';
 import { CONSUMED, handlerTimeouts, isBatched, RETRY, rateOf, type Settings } from './settings.ts';
 import type { Message, World } from './world.ts';
 
@@ -18,6 +18,9 @@ export const LATER_SECONDS = 1_000;
 
 /** What a service that throttles asks for. */
 export const HOLD_SECONDS = 3;
+
+/** How a message waits that is not ready. */
+export const NOT_YET = { seconds: 4, maxTimes: 3, reason: 'Still rendering' };
 
 /** The longest that a handler works on a message that passes. */
 export function handlerMs({ inHandler, type }: Message, settings: Settings): number {
@@ -53,6 +56,12 @@ function handlersOf(world: World, process: Process) {
     if (inHandler === 'throws') throw new Error('A bug');
     if (inHandler === 'rejected') throw new Rejected('Never');
     if (inHandler === 'asks for a later retry' && attempt === 1) throw new RetryAfter(LATER_SECONDS);
+    // An `sqsConsumer` counts its waits as attempts.
+    const waits = message.type === CONSUMED ? attempt - 1 : message.waits;
+    if (inHandler === 'never ready' && waits === 1 && attempt === 1)
+      throw new Error('A bug between two waits');
+    if (inHandler === 'never ready' || (inHandler === 'ready later' && waits < NOT_YET.maxTimes))
+      throw new NotYet(NOT_YET.seconds, NOT_YET);
     if (inHandler === 'hangs') await clock.sleep(NEVER_MS);
     if (inHandler === 'crashes' && !process.killed) {
       process.killedByMessage = true;
@@ -71,6 +80,10 @@ function handlersOf(world: World, process: Process) {
     if ('cancels' in followUp) {
       if ((await outbox.cancel(followUp.cancels.id)) !== 'cancelled') return;
       return await tx.write(() => Object.assign(followUp.cancels, { cancelled: true }));
+    }
+    if ('cancelsJob' in followUp) {
+      if ((await inbox.cancel({ source: 'shop', id: followUp.cancelsJob.id })) !== 'cancelled') return;
+      return await tx.write(() => noteCancel(world, followUp.cancelsJob));
     }
     const [next] = newMessages(world, { to: destination, type: followUp.type, keys: key ? 1 : 0 }) as [
       Message,

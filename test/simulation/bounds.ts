@@ -6,7 +6,7 @@ import { defaults } from '../../shared/core/defaults.ts';
 import { RESERVE_MS } from '../../shared/inbox/worker/limits/allowance.ts';
 import { STEP_ASIDE_SECONDS } from '../../shared/inbox/worker/limits/throttle.ts';
 import { relayDefaults } from '../../shared/outbox/relay-options.ts';
-import { HOLD_SECONDS, handlerMs } from './application.ts';
+import { HOLD_SECONDS, handlerMs, NOT_YET } from './application.ts';
 import { RESTART_MS, WAKE_CALL_MS } from './deployment.ts';
 import { COLD_START_MS } from './lambda.ts';
 import {
@@ -78,7 +78,7 @@ export function handleMs(settings: Settings, { type }: Message, all: readonly Me
     beside.filter(({ inHandler }) => kinds.includes(inHandler)).length;
   const attempts = settings.maxRetries + 2;
   const workMs = beside.reduce((sum, other) => {
-    const runs = (other.inHandler === 'passes' ? 1 : attempts) + halvingsOf(settings, type);
+    const runs = (other.inHandler === 'passes' ? 1 : attempts) + waitsOf(other) + halvingsOf(settings, type);
     return sum + runs * (handlerMs(other, settings) + 12 * settings.databaseMs);
   }, 0);
   // Poison can look like an outage. Probes take the newest, a middle and the oldest message in turn.
@@ -91,6 +91,11 @@ export function handleMs(settings: Settings, { type }: Message, all: readonly Me
   return (
     2 * startMs(settings) + workMs + probesMs + limitsMs + (slotsFull ? hangingMs(settings, type, all) : 0)
   );
+}
+
+/** Each wait after `NotYet` is one more run. */
+function waitsOf({ inHandler }: Message): number {
+  return inHandler === 'ready later' || inHandler === 'never ready' ? NOT_YET.maxTimes : 0;
 }
 
 /** A message runs again in each half of a batch that fails, or once more after its batch has run out of time. */
@@ -109,7 +114,9 @@ function rateMs(settings: Settings, type: string, beside: readonly Message[]): n
     (1 + halvingsOf(settings, type)) *
     beside.reduce((sum, other) => sum + (other.type === type ? of(other) : 0), 0);
   if (sum(({ claims }) => claims + 1) <= rate.max) return RESERVE_MS + startMs(settings);
-  const starts = sum(({ inHandler }) => (inHandler === 'passes' ? 1 : 2 * (settings.maxRetries + 3)));
+  const starts = sum(
+    (other) => (other.inHandler === 'passes' ? 1 : 2 * (settings.maxRetries + 3)) + waitsOf(other),
+  );
   return RESERVE_MS + Math.ceil(starts / rate.max + 1) * windowMs(settings, type);
 }
 

@@ -171,6 +171,7 @@ class Server extends MemoryInboxStore {
     const free = this.#heads(keyed).filter(
       (head) =>
         head.row.messageType === messageType &&
+        !this.#world.inbox.isBeingCancelled(head) &&
         !this.#keyLease(head.row.partitionKey) &&
         !this.#ofKey(head).some(isLeased),
     );
@@ -251,6 +252,7 @@ class Server extends MemoryInboxStore {
       last_error: record.lastError,
       was_unavailable: String(record.wasUnavailable),
       throttles: record.throttles,
+      waits: record.waits,
       bytes: row.payload.length,
       alone,
       exhausted,

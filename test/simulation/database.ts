@@ -4,6 +4,7 @@ import { methodsOf } from '../../shared/core/methods.ts';
 import { within } from '../../shared/core/time-limit.ts';
 import { Claimer } from '../../shared/inbox/store/claim.ts';
 import { LockedKeys } from '../../shared/inbox/store/locked-keys.ts';
+import type { Identity } from '../../shared/inbox/store/new-row.ts';
 import type { FullInboxStore, InboxLane } from '../../shared/inbox/store/store.ts';
 import { surveyor } from '../../shared/inbox/store/survey.ts';
 import type { Engine, EngineConnections } from '../../shared/lambda/runtime/engine.ts';
@@ -40,8 +41,10 @@ const producer: ProducerStore<SqlExecutor> = {
   cancel: async (executor, id) => (await executor.query('cancel', [id])).rows[0]?.['result'] as CancelResult,
 };
 
-/** The server's side of those statements. What they write commits with the handler's transaction. */
+/** The server's side of those statements, and of `inbox.cancel`. What they write commits with the handler's transaction. */
 async function produce(world: World, transaction: MemoryTransaction, text: string, values: unknown[]) {
+  if (text === 'cancel job')
+    return { rows: [{ result: world.inbox.cancel(transaction, values[0] as Identity) }] };
   const harness = outboxHarness(world.outbox);
   const writing = await harness.begin();
   transaction.use(() => void writing.commit());
@@ -133,6 +136,8 @@ export function simulatedEngine(world: World, process: Process): Engine<Simulate
       reachable: () => call('reachable', [], async () => true).catch(() => false),
     },
     producer,
+    cancelJob: async (executor, identity) =>
+      (await executor.query('cancel job', [identity])).rows[0]?.['result'] as CancelResult,
     begin,
     check: () => call('check', [], async () => {}),
     recordCycle: () => call('recordCycle', [], async () => {}),

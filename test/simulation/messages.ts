@@ -33,6 +33,7 @@ export function newMessages(world: World, sending: Sending): Message[] {
       addedAt: clock.now,
       delivered: false,
       claims: 0,
+      waits: 0,
       copiesQueued: 0,
       followUp,
       destination: to,
@@ -57,6 +58,13 @@ export function forInbox({ id, type, key }: Message, { maxRetries }: Settings): 
     maxRetries,
     ...(key && { partitionKey: key }),
   };
+}
+
+/** Call it when the transaction that cancelled a job in the inbox has committed. */
+export function noteCancel(world: World, job: Message): void {
+  Object.assign(job, { cancelled: true, delivered: false });
+  world.discardedDueAt = Math.max(world.discardedDueAt, job.dueAt ?? -Infinity);
+  world.emit('job cancelled', job);
 }
 
 /** Call it when the transaction that added a message has committed. */

@@ -50,7 +50,7 @@ export function replay(world: World, deployment: Deployment, box: 'outbox' | 'in
     const row = unleased(world, message);
     if (box === 'outbox' && row?.state === State.Processed) change(row, pendingRecord);
     else if (box === 'inbox' && received?.state === State.Processed) {
-      const history = { lostLeases: 0, finalAttempt: null, wasUnavailable: false, throttles: 0 };
+      const history = { lostLeases: 0, finalAttempt: null, wasUnavailable: false, throttles: 0, waits: 0 };
       change(received, { ...pendingRecord, ...history, replays: (received.replays ?? 0) + 1 });
     } else continue;
     world.log(`replays ${message.name} in the ${box}`);

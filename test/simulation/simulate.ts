@@ -7,6 +7,7 @@ import { discard } from './operator.ts';
 import { attempts } from './oracles/attempts.ts';
 import { consumer } from './oracles/consumer.ts';
 import { instances, type Scaling } from './oracles/instances.ts';
+import { jobs } from './oracles/jobs.ts';
 import { limits } from './oracles/limits.ts';
 import { replays } from './oracles/replays.ts';
 import { conservation, fencedHandlers, fencedSends, order } from './oracles/safety.ts';
@@ -67,7 +68,8 @@ export async function simulate(scenario: Scenario): Promise<Result> {
   });
   world.on('leased', (message) => message.claims++);
   const atTheEnd = [conservation(world), replays(world)];
-  for (const oracle of [fencedSends, fencedHandlers, order, attempts, limits, consumer, wakes]) oracle(world);
+  for (const oracle of [fencedSends, fencedHandlers, order, attempts, limits, consumer, wakes, jobs])
+    oracle(world);
   for (const box of ['outbox', 'inbox'] as const) progress(world, box);
   const scaling = instances(world);
   using deployment = new Deployment(world);

@@ -1,12 +1,14 @@
 /** Everything that can happen in a run. To add a feature, add a step here, and an oracle for what it promises. */
+
 import fc from 'fast-check';
 import { State } from '../../shared/message/message.ts';
 import { isLeased } from '../../shared/store-suite/memory/inbox-tables.ts';
 import { change } from '../../shared/store-suite/memory/record.ts';
-import { SERVICE_FAULTS } from './application.ts';
+import { LATER_SECONDS, SERVICE_FAULTS } from './application.ts';
 import { BROKER_FAULTS } from './broker.ts';
 import { DATABASE_FAULTS } from './database.ts';
 import { type Deployment, ROLES } from './deployment.ts';
+import { cancelJobInHandler, delayAndCancelJob, delayJob } from './jobs.ts';
 import { discard, pause, replay, requeue } from './operator.ts';
 import {
   addJobs,
@@ -37,6 +39,7 @@ const inboxType = oneOf(...TYPES);
 /** How a handler goes on after it has used its boxes. */
 const afterwards = oneOf('passes', 'passes', 'slow', 'throws', 'hangs', 'crashes');
 const ending = oneOf('commits', 'commits late', 'rolls back');
+const jobDelay = oneOf(2, 2, 30, LATER_SECONDS);
 const trap = { role: oneOf(...ROLES), afterCalls: fc.nat(12) };
 /** A few messages, some of them poison, and an outage that starts between two of their calls. */
 const amid = { keys: oneOf(0, 3, 12), count: oneOf(2, 3, 6, 12, 30), seconds };
@@ -77,6 +80,34 @@ export const STEPS = {
     weight: 1,
     fields: { to, type, inHandler: afterwards },
     run: (fields, world, deployment) => cancelInHandler(world, deployment, fields),
+  }),
+  'send a job with a delay': kind({
+    weight: 1,
+    fields: { type: inboxType, seconds: jobDelay },
+    async run(fields, world, deployment) {
+      await delayJob(world, deployment, fields);
+    },
+  }),
+  'cancel or move a job': kind({
+    weight: 2,
+    fields: {
+      type: inboxType,
+      seconds: jobDelay,
+      movesBy: oneOf(0, 1, 60),
+      inHandler: oneOf('passes', 'ready later'),
+      ending,
+    },
+    run: (fields, world, deployment) => delayAndCancelJob(world, deployment, fields),
+  }),
+  'send what makes a handler cancel a job': kind({
+    weight: 1,
+    fields: { to, type: inboxType, inHandler: afterwards },
+    run: (fields, world, deployment) => cancelJobInHandler(world, deployment, fields),
+  }),
+  'send jobs that poll': kind({
+    weight: 2,
+    fields: { type: inboxType, keys, count: oneOf(3, 12), inHandler: oneOf('ready later', 'never ready') },
+    run: (fields, world, deployment) => addJobs(world, deployment, { ...fields, mixed: true }),
   }),
   'send what a handler passes on': kind({
     weight: 3,
@@ -298,7 +329,7 @@ export const anySteps = fc.oneof(
 export const fewSteps = fc
   .tuple(
     anyOf(
-      KINDS.filter((name) => /poison|trouble|cancel|kill|delay/.test(name)),
+      KINDS.filter((name) => /poison|trouble|cancel|kill|delay|poll/.test(name)),
       2,
     ),
     to,

@@ -1,9 +1,9 @@
 import { EventEmitter } from 'node:events';
 import type { SqsRecord } from '../../shared/message/envelope/record.ts';
 import type { InboxRecord } from '../../shared/store-suite/memory/inbox-tables.ts';
-import { InboxTables } from '../../shared/store-suite/memory/inbox-tables.ts';
 import { OutboxTables } from '../../shared/store-suite/memory/outbox-tables.ts';
 import type { Clock, Process } from './clock.ts';
+import { JobTables } from './job-tables.ts';
 import type { Destination, MessageType, Settings } from './settings.ts';
 
 /** What a message does to its broker. */
@@ -28,6 +28,8 @@ export const IN_HANDLER = [
   'crashes',
   'asks for a later retry',
   'always throttled',
+  'ready later',
+  'never ready',
 ] as const;
 
 /** A message, and what is known about it outside the database. */
@@ -52,6 +54,10 @@ export interface Message {
   received?: InboxRecord | undefined;
   /** How often a handler function has claimed it. */
   claims: number;
+  /** When its delay in the inbox ends, or its latest wait after `NotYet`. */
+  dueAt?: number;
+  /** How often it has waited after `NotYet`, since its last requeue or replay. */
+  waits: number;
   /** How many of its records are on the consumer's queues. */
   copiesQueued: number;
 }
@@ -59,7 +65,8 @@ export interface Message {
 /** A handler adds a message of a type to a box, or cancels a scheduled one. */
 export type FollowUp =
   | { readonly box: 'outbox' | 'inbox'; readonly type: MessageType }
-  | { readonly cancels: Message };
+  | { readonly cancels: Message }
+  | { readonly cancelsJob: Message };
 
 /** One invocation of the consumer. */
 interface Consumed {
@@ -114,6 +121,7 @@ interface Events {
   committed: [message: Message, what: 'handler' | 'onFailed', replay: number | undefined];
   /** A process was killed or frozen, or one of its database calls failed or was late. */
   upset: [process: Process];
+  'job cancelled': [message: Message];
   requeued: [message: Message];
   replayed: [message: Message, box: 'outbox' | 'inbox'];
   /** Lambda invokes a function. `running` includes this invocation. */
@@ -136,7 +144,7 @@ export class World extends EventEmitter<Events> {
   readonly clock: Clock;
   readonly settings: Settings;
   readonly outbox = new OutboxTables();
-  readonly inbox = new InboxTables();
+  readonly inbox = new JobTables();
   /** The inbox's keys that a claim has leased, until it claims their heads or gives them back. */
   readonly keyLeases = new Map<string | null, Lease>();
   readonly messages = new Map<string, Message>();
@@ -145,7 +153,7 @@ export class World extends EventEmitter<Events> {
   /** When the last fault ends, and the last one that can lose a wake. */
   faultsEnd = -Infinity;
   lostWakesEnd = -Infinity;
-  /** The latest time at which a discarded message would have been due. Its wake is still on its way until then. */
+  /** The latest time at which a discarded or cancelled message would have been due. Its wake is still on its way until then. */
   discardedDueAt = -Infinity;
   /** The processes that were killed, frozen or cut off. */
   readonly upsetProcesses = new Set<Process>();

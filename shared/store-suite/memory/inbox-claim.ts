@@ -156,6 +156,7 @@ export class MemoryClaims {
       finalAttempt: row.final_attempt,
       wasUnavailable: row.entry?.unavailable === true,
       throttles: row.entry?.throttles ?? 0,
+      waits: row.entry?.waits ?? 0,
       lostLeases: 0,
       lockToken: null,
     });

@@ -15,6 +15,7 @@ export interface InboxRecord extends MemoryRecord {
   finalAttempt?: number | null;
   wasUnavailable?: boolean;
   throttles?: number;
+  waits?: number;
   replays?: number;
   lockToken?: string | null;
   /** An open transaction has marked the row, so other workers skip it. */

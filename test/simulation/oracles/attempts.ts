@@ -15,7 +15,7 @@ export function attempts(world: World): void {
   });
   const intermittent = (message: Message, box: 'outbox' | 'inbox') =>
     (causes[box].get(message)?.size ?? 0) > 1;
-  const good = ({ inHandler }: Message) => inHandler === 'passes' || inHandler === 'slow';
+  const good = ({ inHandler }: Message) => ['passes', 'slow', 'ready later'].includes(inHandler);
 
   function settled({ failed, rejected }: Settlement): void {
     for (const {

@@ -21,7 +21,7 @@ function* heads(world: World, box: Box): Generator<[Message, MemoryRecord]> {
     if (key && taken.has(key)) continue;
     if (key) taken.add(key);
     // An open cancel holds up its own message, and nothing else.
-    if (world.outbox.cancelled.has(message.id)) continue;
+    if (world.outbox.cancelled.has(message.id) || world.inbox.isBeingCancelled(message.received)) continue;
     if (!row.blocksKey && (row.nextAt ?? 0) <= world.clock.now) yield [message, row];
   }
 }
