@@ -2,6 +2,7 @@ import { UsageError } from '../../shared/core/errors.ts';
 import { amount, plural } from '../../shared/operations/format.ts';
 import { type DecisionResponse, discardable } from '../../shared/operations/responses.ts';
 import { isScoped } from '../../shared/operations/selection/scope.ts';
+import { scheduledNote } from '../../shared/operations/waits.ts';
 import type { Cli } from '../command.ts';
 import { boxesOf, emptiness, type FilterOptions, filterFields, NOT_EMPTY, scopeFlags } from '../filters.ts';
 import { refuseArguments, rowIds } from '../ids.ts';
@@ -57,7 +58,10 @@ export function addDecisions(program: Cli): void {
       `${ID} --now`,
       `${ID} --payload fixed.json --reason "typo"`,
     )
-    .option('--now', 'select waiting retries instead, and make them due; they keep their retry counts')
+    .option(
+      '--now',
+      'select messages that wait for a retry or after NotYet instead, and make them due; they keep their retry counts',
+    )
     .option('--payload <file>', 'replace the payload of a single message; the original is kept')
     .option('--reason <text>', 'the reason for the change; required with --payload')
     .option(
@@ -75,7 +79,7 @@ export function addDecisions(program: Cli): void {
 async function decide(target: Target, command: Decision, requests: Requests, options: DecisionOptions) {
   const { dryRun = false } = options;
   const answerFor = options.yes ? agreeToAll : agree;
-  const agreed = dryRun && !options.yes ? {} : await answerFor(target, command, requests);
+  const agreed = dryRun && !options.yes ? {} : await answerFor(target, command, requests, options.state);
   if (agreed === undefined) return undefined;
   const confirmed = requests.map((request): Request<Decision> => ({ ...request, dryRun, ...agreed }));
   const verb = command === 'requeue' ? 'requeued' : 'discarded';
@@ -85,7 +89,9 @@ async function decide(target: Target, command: Decision, requests: Requests, opt
   const { empty, hint } =
     changed.length + refused.length === 0 ? await emptiness(target, options) : NOT_EMPTY;
   const answer = { command, dryRun, changed, refused, next: null, empty };
-  const notes = hint + (options.now ? whenTheyRun(answer, options) : '');
+  const scheduled = scheduledNote([answer], options.state);
+  const notes =
+    hint + (scheduled ? `\n${scheduled}` : '') + (options.now ? whenTheyRun(answer, options) : '');
   return { answer, text: outcomeText(verb, answer) + notes, finding: refused.length > 0 };
 }
 
@@ -119,11 +125,12 @@ function requestsOf(command: Decision, given: readonly string[], options: Decisi
 }
 
 /** Asks for confirmation, using a dry run's counts. Returns extra request fields, or undefined for "no". */
-async function agree(target: Target, command: Decision, requests: Requests) {
-  const { count, more, old } = await preview(target, requests);
+async function agree(target: Target, command: Decision, requests: Requests, state: string | undefined) {
+  const { count, more, old, pages } = await preview(target, requests);
   // Nothing matches. Stay in a dry run, so a message that fails meanwhile is not changed without confirmation.
   if (count === 0 && !more) return { dryRun: true };
-  const risk = old > 0 ? ` ${riskOf(old)}` : '';
+  const warning = old > 0 ? riskOf(old) : scheduledNote(pages, state);
+  const risk = warning ? ` ${warning}` : '';
   if (!(await confirm(`Really ${command} ${plural({ count, more }, 'message')}?${risk}`))) return undefined;
   return old > 0 ? { allowDuplicates: true } : {};
 }
@@ -142,7 +149,7 @@ async function preview(target: Target, requests: Requests) {
   for (const request of requests) pages.push(await target.ask({ ...request, dryRun: true }));
   const old = pages.flatMap(({ refused }) => refused).filter(({ mayDuplicate }) => mayDuplicate).length;
   const count = old + pages.flatMap(({ changed }) => changed).length;
-  return { count, old, more: pages.some(({ next }) => next !== null) };
+  return { count, old, pages, more: pages.some(({ next }) => next !== null) };
 }
 
 function riskOf(old: number): string {

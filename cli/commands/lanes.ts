@@ -10,6 +10,7 @@ import {
 } from '../../shared/operations/format.ts';
 import { isWorthListing, missingWorker } from '../../shared/operations/lane-state.ts';
 import type { LaneStatus, StatusResponse } from '../../shared/operations/responses.ts';
+import { waitsText } from '../../shared/operations/waits.ts';
 import type { Cli } from '../command.ts';
 import { emptiness, type LaneOptions, laneFields, NOT_EMPTY } from '../filters.ts';
 import { duration, type TargetOptions } from '../options.ts';
@@ -90,7 +91,7 @@ function statusText({ lanes: all, more }: StatusResponse): string {
       LEASED: ({ leased }) => amount(leased),
       FAILED: ({ failed }) => amount(failed),
       'BLOCKED KEYS': ({ blockedKeys }) => amount(blockedKeys),
-      NOTE: (lane) => oneLine(note(lane), 80),
+      NOTE: (lane) => oneLine(note(lane), lane.waits ? 140 : 80),
     },
   );
   if (hidden.length === 0) return more ? `${text}\nSome lanes are not shown.` : text;
@@ -98,17 +99,19 @@ function statusText({ lanes: all, more }: StatusResponse): string {
 }
 
 function note(status: LaneStatus): string {
-  const { known, pause, breaker, throttled, rate, leasedBuckets, recentlyProcessed } = status;
+  const { known, pause, breaker, throttled, rate, leasedBuckets, recentlyProcessed, waits } = status;
   if (pause)
     return `by ${pause.by ?? '?'}${pause.until ? ` until ${pause.until}` : ''}: ${pause.reason ?? ''}`;
   if (breaker) return `${plural(breaker.failures, 'failure')}: ${breaker.lastError ?? ''}`;
   if (throttled) return `until ${throttled.until}: ${throttled.reason ?? ''}`;
   const missing = missingWorker(status);
-  if (missing) return `no ${missing}${known ? '' : ' yet'}`;
+  const planned = waits && `${waitsText(waits)}, next at ${waits.nextAt}`;
+  if (missing) return `no ${missing}${known ? '' : ' yet'}${planned ? `; ${planned}` : ''}`;
   return [
     recentlyProcessed?.count && `${amount(recentlyProcessed)} processed in 5 min`,
     rate && `rate ${rateText(rate)}, ${amount(rate.used)} used`,
     leasedBuckets > 0 && `relays hold ${plural(leasedBuckets, 'bucket')}`,
+    planned,
   ]
     .filter(Boolean)
     .join('; ');

@@ -5,10 +5,12 @@ import type { Command } from '../../shared/operations/requests.ts';
 import {
   type Box,
   type GroupsResponse,
+  type ListedMessage,
   type ListResponse,
   listStates,
   type Unseen,
 } from '../../shared/operations/responses.ts';
+import { plannedWait } from '../../shared/operations/waits.ts';
 import type { Cli } from '../command.ts';
 import { boxesOf, emptiness, type FilterOptions, filterFields, NOT_EMPTY } from '../filters.ts';
 import type { TargetOptions } from '../options.ts';
@@ -93,7 +95,8 @@ function pageText(box: Box, { messages, next }: ListResponse, state = 'Failed'):
       DUE: ({ place, nextAttemptAt }) => (place === 'waiting' ? nextAttemptAt : null),
     }),
     FAILURES: ({ retryCount }) => amount(retryCount),
-    ERROR: ({ lastError }) => oneLine(lastError, 60),
+    [messages.some(plannedWait) ? 'REASON' : 'ERROR']: (message: ListedMessage) =>
+      oneLine(plannedWait(message) ?? message.lastError, 60),
   });
   return text + more;
 }

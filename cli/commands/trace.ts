@@ -10,6 +10,7 @@ import {
   stopNote,
   summary,
 } from '../../shared/operations/trace/wording.ts';
+import { plannedWait } from '../../shared/operations/waits.ts';
 import type { Cli } from '../command.ts';
 import { type TargetOptions, time, whole } from '../options.ts';
 import { laneText, table } from '../output.ts';
@@ -61,6 +62,7 @@ function messagesText({ messages }: TraceResponse): string {
       `${oneLine(laneText(lane), 60)} ${source === null ? `(${oneLine(messageType, 40)})` : `from ${oneLine(source, 30)}`}`,
     STATE: progress,
     ID: ({ id, match }) => (mixed && match === 'id' ? `${id} *` : id),
+    ...(messages.some(plannedWait) && { WHY: (message) => oneLine(plannedWait(message) ?? null, 80) }),
   });
   return mixed ? `${text}\n* is the message that you asked for.` : text;
 }

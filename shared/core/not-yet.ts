@@ -4,6 +4,9 @@
  */
 const START = /^Not yet \((wait \d+|in a batch) of \d+\): /;
 
+/** The start of those texts, as a pattern for SQL's LIKE. */
+export const NOT_YET_PATTERN = 'Not yet (% of %): %';
+
 /** The reason of a message that now waits for the `times`-th time. */
 export function notYetReason(times: number, maxTimes: number, reason: string): string {
   return `Not yet (wait ${times} of ${maxTimes}): ${reason}`;

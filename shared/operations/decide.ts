@@ -131,9 +131,11 @@ async function decideIn(
   const raced = wanted.map(idOf).filter((id) => !changed.has(id) && !refused.has(id));
   if (raced.length > 0) (await store[box].locate(raced)).forEach(allowed);
   const otherwise = 'The message is locked, or its state has just changed. Check the message and try again.';
-  return rows
-    .map(idOf)
-    .map((id) => (changed.has(id) ? { id, box } : { id, reason: refused.get(id) ?? otherwise }));
+  return rows.map((row) => {
+    const id = idOf(row);
+    if (!changed.has(id)) return { id, reason: refused.get(id) ?? otherwise };
+    return row.flag('waits') && !row.flag('tried') ? { id, box, scheduled: true } : { id, box };
+  });
 }
 
 /**

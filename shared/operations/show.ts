@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { isNotYet } from '../core/not-yet.ts';
 import { unpadded } from '../core/pasted.ts';
 import { isJson } from '../message/envelope/json.ts';
 import { isUuid } from '../message/id.ts';
@@ -8,14 +9,22 @@ import { nesting } from '../message/serialise.ts';
 import { listed } from './list.ts';
 import { type Operations, originalHeader } from './port.ts';
 import { demand, type RequestOf } from './requests.ts';
-import { type Box, keyNeighbours, type ShownMessage, type ShowResponse } from './responses.ts';
+import {
+  type Box,
+  keyNeighbours,
+  type ListedMessage,
+  type ShownMessage,
+  type ShowResponse,
+} from './responses.ts';
 import type { Row } from './rows.ts';
+import { isScheduled } from './waits.ts';
 
 const stateNames = ['Pending', 'Processing', 'Processed', 'Failed', 'Discarded'] as const;
 /** Another program's headers may be nested deeply enough to overflow `JSON.stringify`. */
 const MAX_NESTING = 100;
 /** The limits of a search by short id. Several matches are likely only if a program has numbered its ids itself. */
 const SEARCH = { rows: 200_000, most: 10 };
+const NEXT_ATTEMPT = 'waiting for its next attempt';
 
 const attempt = v.object({
   attempt: v.number(),
@@ -145,13 +154,18 @@ export function situation(box: Box, row: Row): string {
     return `parked behind ${row.flag('blocked') ? 'a Failed' : 'an earlier'} message with the same key`;
   }
   if (onFailed) return 'out of attempts, waiting for onFailed';
-  if (place === 'waiting') return 'waiting for its next attempt';
+  if (place === 'waiting') return inbox ? whyItWaits(listed(box, row)) : NEXT_ATTEMPT;
   if (row.flag('paused'))
     return `due, but its ${lane} was paused by ${row.textOrNull('paused_by') ?? 'an operator'}`;
   if (row.flag('unavailable')) return `due, but its ${lane} is unavailable`;
   if (row.flag('leased'))
     return inbox ? 'next in line, but its key is still leased' : 'due, in a bucket that is leased by a relay';
   return row.flag('unclaimed') ? 'due, but no handler has ever polled for this type' : 'due';
+}
+
+function whyItWaits(message: ListedMessage): string {
+  if (isScheduled(message)) return 'scheduled by a delay';
+  return isNotYet(message.lastError) ? 'waiting, because its handler threw NotYet' : NEXT_ATTEMPT;
 }
 
 /** Parses JSON. Returns the text unchanged if it is not JSON, or is nested too deeply to print. */

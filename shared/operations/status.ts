@@ -27,6 +27,8 @@ export const blockedSearch = 200_000;
  * among this many waiting messages of a type, and among as many waiting keys.
  */
 export const refundedSearch = 1000;
+/** No index says why a message waits. So `status` reads this many of a type, those due first, and as many waiting keys. */
+export const waitsSearch = 1000;
 /**
  * An outbox message counts as "keeps failing" after this many retries. Its age then counts from its creation,
  * because no row records the first attempt. Without this threshold, a single failure of a delayed or replayed
@@ -139,6 +141,7 @@ export function laneStatus(box: Box, row: Row, isConfigured?: Deployment['isConf
     oldestDueSeconds: row.numberOrNull('oldest_due_seconds'),
     ...retryingOf(row),
     waiting: count(['waiting', 'keys_waiting']),
+    ...waitsOf(row),
     parked: count(['parked'], ['parked_seen']),
     leased: count(busy, [...due, ...busy]),
     leasedBuckets: sum(['leased_buckets']),
@@ -179,6 +182,14 @@ function retryingOf(row: Row): Pick<LaneStatus, 'retrying'> {
   if (seconds === null) return {};
   const lastError = row.textOrNull('retrying_error');
   return { retrying: { seconds, retries: row.number('retrying_count'), lastError } };
+}
+
+function waitsOf(row: Row): Pick<LaneStatus, 'waits'> {
+  const nextAt = row.textOrNull('waits_next_at');
+  if (nextAt === null) return {};
+  const more = row.number('waiting') > waitsSearch || row.number('keys_waiting') > waitsSearch;
+  const count = (column: string): Count => ({ count: row.number(column), more });
+  return { waits: { scheduled: count('waits_scheduled'), notYet: count('waits_not_yet'), nextAt } };
 }
 
 function limitsOf(row: Row): Pick<LaneStatus, 'throttled' | 'rate'> {

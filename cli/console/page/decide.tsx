@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import { amount, plural } from '../../../shared/operations/format.ts';
 import type { Count, DecisionResponse } from '../../../shared/operations/responses.ts';
 import { pagesOf } from '../../../shared/operations/selection/pages.ts';
+import { scheduledNote } from '../../../shared/operations/waits.ts';
 import type { Request } from '../../target.ts';
 import { ask, useApp, useAsk } from './api.ts';
 import { Dialog, Reason } from './dialogs.tsx';
@@ -91,6 +92,7 @@ export function DecideDialog({ command, select, state, expected, edit, children 
           <textarea name="payload" required rows={12} spellcheck={false} defaultValue={formatted(payload)} />
         </label>
       )}
+      <Alert text={dry && scheduledNote([dry], state)} />
       <Reason required={command === 'discard' || edit !== undefined} />
       {old.length > 0 && (
         <label class="pick">

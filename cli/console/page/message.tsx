@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { isNotYet } from '../../../shared/core/not-yet.ts';
 import {
   escaped,
   failures,
@@ -13,6 +14,7 @@ import {
   type ShownMessage,
 } from '../../../shared/operations/responses.ts';
 import { briefStacks } from '../../../shared/operations/stacks.ts';
+import { plannedWait } from '../../../shared/operations/waits.ts';
 import { EraseDialog, ReplayDialog, RetryNowDialog } from './actions.tsx';
 import { useApp, useAsk } from './api.ts';
 import { DecideDialog } from './decide.tsx';
@@ -98,6 +100,7 @@ function Details(message: ShownMessage) {
       </Heading>
       <div class="columns">
         <div>
+          <Wait {...message} />
           <Attempts {...message} />
           {erasedAt ? <Erased at={erasedAt} /> : <PayloadCard {...message} />}
         </div>
@@ -153,9 +156,21 @@ function About(message: ShownMessage & { traceparent: string | undefined }) {
   );
 }
 
-function Attempts({ attempts, lastError, erasedAt }: ShownMessage) {
+function Wait(message: ShownMessage) {
+  const why = plannedWait(message);
+  if (!why || !message.nextAttemptAt) return null;
+  return (
+    <Card title="Why it waits">
+      <Facts values={{ Reason: oneLine(why), Until: <Time at={message.nextAttemptAt} /> }} />
+    </Card>
+  );
+}
+
+function Attempts(message: ShownMessage) {
+  const attempts = message.attempts.filter(({ reason }) => !isNotYet(reason));
+  const lastError = isNotYet(message.lastError) ? null : message.lastError;
   const [whole, showWhole] = useState(false);
-  if (erasedAt || (attempts.length === 0 && lastError === null)) return null;
+  if (message.erasedAt || (attempts.length === 0 && lastError === null)) return null;
   const brief = briefStacks(attempts);
   const toggle = attempts.some(({ stack }, index) => stack && stack !== brief[index]) && (
     <button type="button" onClick={() => showWhole(!whole)}>

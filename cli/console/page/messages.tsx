@@ -4,6 +4,7 @@ import { amount, laneLabel, oneLine, plural, shortId } from '../../../shared/ope
 import { type ListedMessage, type ListResponse, places } from '../../../shared/operations/responses.ts';
 import type { FilterName } from '../../../shared/operations/selection/filters.ts';
 import { isScoped } from '../../../shared/operations/selection/scope.ts';
+import { plannedWait } from '../../../shared/operations/waits.ts';
 import { useAsk } from './api.ts';
 import { DecideDialog } from './decide.tsx';
 import { Filters } from './filters.tsx';
@@ -115,7 +116,17 @@ function Page({ messages, next, params }: ListResponse & { params: Params }) {
       <Time at={endedAt ?? createdAt} />
     ),
     Failures: ({ retryCount }) => amount(retryCount),
-    Reason: ({ lastError }) => oneLine(lastError ?? '–', 160),
+    Reason: (message) => (
+      <>
+        {oneLine(plannedWait(message) ?? message.lastError ?? '–', 160)}
+        {message.place === 'waiting' && message.nextAttemptAt && (
+          <small class="muted">
+            {' '}
+            · due <Time at={message.nextAttemptAt} relative />
+          </small>
+        )}
+      </>
+    ),
   };
   return (
     <Card title={plural({ count: messages.length, more: next !== null }, 'message')} actions={actions}>

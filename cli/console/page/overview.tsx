@@ -18,6 +18,7 @@ import type {
   LaneStatus,
   Unseen,
 } from '../../../shared/operations/responses.ts';
+import { waitsText } from '../../../shared/operations/waits.ts';
 import { type Answer, useAsk } from './api.ts';
 import { PauseDialog, ResumeDialog } from './dialogs.tsx';
 import { Act, Badge, Card, Heading, Loaded, Pattern, Table, Time } from './parts.tsx';
@@ -67,7 +68,7 @@ function Totals({ lanes }: { lanes: readonly LaneStatus[] }) {
   const oldest = Math.max(0, ...lanes.map((lane) => lane.oldestDueSeconds ?? 0));
   const tiles = [
     ['Due', sum('due'), oldest ? `oldest ${duration(oldest)}` : 'ready to go'],
-    ['Waiting', sum('waiting'), 'delayed or retrying'],
+    ['Waiting', sum('waiting'), 'delayed, not ready or retrying'],
     ['Parked', sum('parked'), 'behind an earlier message'],
     ['Failed', sum('failed'), <a href={href('failed')}>View by reason</a>],
   ] as const;
@@ -148,7 +149,7 @@ function NextStep({ kind, advice, lane, ...filter }: Action) {
 const nameOf = (lane: LaneStatus['lane']) => oneLine(laneLabel(lane), 80);
 
 function State(status: LaneStatus) {
-  const { state, pause, throttled, rate, blockedKeys, recentlyProcessed: recent } = status;
+  const { state, pause, throttled, rate, blockedKeys, waits, recentlyProcessed: recent } = status;
   const missing = state === 'ready' && missingWorker(status);
   const blocked = blockedKeys.count > 0;
   // A lane is not "Ready" while it lacks a worker, or while some of its keys cannot move.
@@ -167,6 +168,13 @@ function State(status: LaneStatus) {
       )}
       {recent && recent.count > 0 && <small class="muted"> {amount(recent)} processed in 5 min</small>}
       {rate && <small class="muted"> at most {rateText(rate)}</small>}
+      {waits && (
+        <div>
+          <small class="muted">
+            {waitsText(waits)}, next <Time at={waits.nextAt} relative />
+          </small>
+        </div>
+      )}
     </>
   );
 }

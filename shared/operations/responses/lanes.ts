@@ -49,6 +49,16 @@ export interface Sharing {
   readonly deployments: readonly LaneOwner[];
 }
 
+/** The waiting messages of a type that have not failed. */
+export interface LaneWaits {
+  /** Delayed, and never tried. */
+  readonly scheduled: Count;
+  /** Their handler threw `NotYet`. */
+  readonly notYet: Count;
+  /** When the first of them is due. */
+  readonly nextAt: string;
+}
+
 /** Every unfinished or Failed message counts in exactly one of due, waiting, parked, leased and failed. */
 export interface LaneStatus {
   readonly lane: LaneName;
@@ -72,8 +82,10 @@ export interface LaneStatus {
     readonly retries: number;
     readonly lastError: string | null;
   };
-  /** Delayed, or waiting for a retry. */
+  /** Delayed, or waiting after `NotYet` or for a retry. */
   readonly waiting: Count;
+  /** Only an inbox lane has it, and only if the application asked for some of its waits. */
+  readonly waits?: LaneWaits;
   /** Behind an earlier message of the same key. */
   readonly parked: Count;
   /** Inbox: with a handler. Outbox: claimed by another program, since a relay leases buckets instead. */

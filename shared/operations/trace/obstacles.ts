@@ -1,3 +1,4 @@
+import { isNotYet } from '../../core/not-yet.ts';
 import { rateText } from '../format.ts';
 import { handlerNote, isAtRate, missingWorker, seemsUnhandled } from '../lane-state.ts';
 import type { Operations } from '../port.ts';
@@ -37,7 +38,8 @@ export function obstaclesIn(
     if (place === 'failed') return { kind: 'failed', reason };
     if (place === 'parked') return await ofKey(message);
     // Refunds and requeues both leave an error with no retry counted. Only a refund sets `nextAttemptAt`.
-    const retrying = retryCount > 0 || (reason !== null && message.nextAttemptAt !== null);
+    const tried = retryCount > 0 || (reason !== null && message.nextAttemptAt !== null);
+    const retrying = tried && !isNotYet(reason);
     return (
       ofLane(statuses.get(JSON.stringify(message.lane))) ?? (retrying ? { kind: 'retrying', reason } : null)
     );

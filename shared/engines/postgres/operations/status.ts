@@ -1,3 +1,4 @@
+import { NOT_YET_PATTERN } from '../../../core/not-yet.ts';
 import { laneLabel } from '../../../operations/format.ts';
 import { replayedSearch } from '../../../operations/replay/port.ts';
 import type { Box, LaneName } from '../../../operations/responses.ts';
@@ -7,6 +8,7 @@ import {
   refundedSearch,
   retiredDays,
   retriedSearch,
+  waitsSearch,
 } from '../../../operations/status.ts';
 import { type Placeholders, type Statement, statement } from '../driver/statement.ts';
 import { inboxFailed, sameKey, standing } from '../inbox/keys.ts';
@@ -14,7 +16,7 @@ import { keptDueSince } from '../inbox/settle.ts';
 import { bucketOf, type Names } from '../names.ts';
 import { blocking, leased, paused, ready, unclaimed, waiting } from '../outbox/predicates.ts';
 import { FAILED, NOW_MS, PENDING, PROCESSED, PROCESSING } from '../sql.ts';
-import { age, iso, scanLimit } from './shared.ts';
+import { age, iso, scanLimit, tried } from './shared.ts';
 
 export const readyUnkeyed =
   'processed_at_utc IS NULL AND next_attempt_at_utc IS NULL AND partition_key IS NULL';
@@ -83,6 +85,9 @@ UNION ALL SELECT DISTINCT consumer, message_type, false, NULL::float8
   },
 });
 
+/** Why the row `i` waits. Null for a retry. */
+const whyItWaits = `CASE WHEN NOT ${tried} THEN 'scheduled' WHEN i.last_error LIKE '${NOT_YET_PATTERN}' THEN 'not yet' END`;
+
 /** Figures of the given lanes: bounded scans of partial indexes only. */
 export const inboxStatus = statement({
   parameters: ['consumers', 'messageTypes'],
@@ -113,7 +118,7 @@ SELECT l.consumer, l.message_type, r.free AS ready_due, r.busy AS ready_busy, c.
   ${age('least(a1.since, a2.since, a3.since, a4.since, a5.since)')} AS oldest_due_seconds,
   floor(extract(epoch FROM now() - n.last_claim_at_utc))::float8 AS last_claim_seconds, f.on_failed_missed,
   CASE WHEN n.throttled_until_utc > now() THEN ${iso('n.throttled_until_utc')} END AS throttled_until, n.throttled_reason,
-  n.start_log,
+  n.start_log, y.scheduled AS waits_scheduled, y.not_yet AS waits_not_yet, ${iso('y.next_at')} AS waits_next_at,
   ${laneState}
 FROM unnest(${$.consumers}::text[], ${$.messageTypes}::text[]) AS l(consumer, message_type)
 LEFT JOIN ${names.inboxLanes} AS n ON n.consumer = l.consumer AND n.message_type = l.message_type
@@ -123,6 +128,16 @@ CROSS JOIN LATERAL (${ofRows(`${waitingUnkeyed} AND i.next_attempt_at_utc > now(
 CROSS JOIN LATERAL (${ofKeys(keysDue)}) AS kr
 CROSS JOIN LATERAL (${ofKeys(`${keysWaiting} AND k.next_attempt_at_utc <= now()`)}) AS kc
 CROSS JOIN LATERAL (${ofKeys(`${keysWaiting} AND k.next_attempt_at_utc > now()`)}) AS kw
+CROSS JOIN LATERAL (
+  SELECT count(*) FILTER (WHERE why = 'scheduled') AS scheduled, count(*) FILTER (WHERE why = 'not yet') AS not_yet, min(due) AS next_at FROM (
+    (SELECT ${whyItWaits} AS why, i.next_attempt_at_utc AS due
+     FROM ${rows(`${waitingUnkeyed} AND i.state < ${PROCESSED} AND i.next_attempt_at_utc > now()`)}
+     ORDER BY i.next_attempt_at_utc LIMIT ${waitsSearch})
+    UNION ALL
+    (SELECT ${ofHead(names, 'k', whyItWaits)}, k.next_attempt_at_utc FROM ${keys(`${keysWaiting} AND k.next_attempt_at_utc > now()`)}
+     ORDER BY k.next_attempt_at_utc LIMIT ${waitsSearch})
+  ) AS s WHERE why IS NOT NULL
+) AS y
 CROSS JOIN LATERAL (
   SELECT count(*) AS failed, count(*) FILTER (WHERE blocks_key) AS blocked, count(final_attempt) AS on_failed_missed FROM (
     SELECT i.blocks_key, i.final_attempt FROM ${rows(inboxFailed)} LIMIT ${scanLimit}

@@ -1,3 +1,4 @@
+import { NOT_YET_PATTERN } from '../../../core/not-yet.ts';
 import { replayedSearch } from '../../../operations/replay/port.ts';
 import type { Box, LaneName } from '../../../operations/responses.ts';
 import { rowsOf } from '../../../operations/rows.ts';
@@ -7,6 +8,7 @@ import {
   refundedSearch,
   retiredDays,
   retriedSearch,
+  waitsSearch,
 } from '../../../operations/status.ts';
 import { digestHex } from '../digest.ts';
 import type { Database } from '../driver/database.ts';
@@ -15,7 +17,7 @@ import { keptDueSince } from '../inbox/settle.ts';
 import { binary, type Names } from '../names.ts';
 import { bucketRows, dueRanges, leased, unclaimed } from '../outbox/predicates.ts';
 import { BUCKETS, eachDestination, free, iso, now, nowMs, paused } from '../sql.ts';
-import { age, dueIndex, flag, scanLimit } from './shared.ts';
+import { age, dueIndex, flag, scanLimit, tried } from './shared.ts';
 
 /** Keyed inbox rows that still count for their key's order, as `r`. */
 const keyedRows = (names: Names, access = by): string =>
@@ -79,6 +81,11 @@ WHERE n.[LastClaimAtUtc] > DATEADD(day, -${retiredDays}, ${now}) OR ${paused('n'
 SELECT ISNULL(l.[Consumer], N'') AS [consumer], l.[MessageType] AS [message_type], l.[Known] AS [known], ${age('l.[Since]')} AS [age] FROM @lanes AS l;`;
 }
 
+/** Why a row waits. Null for a retry. */
+function whyItWaits(alias: string): string {
+  return `CASE WHEN NOT (${tried(alias)}) THEN 'scheduled' WHEN ${alias}.[LastError] LIKE N'${NOT_YET_PATTERN}' THEN 'not yet' END`;
+}
+
 /** The figures of the lanes `@p1`. Every scan is bounded. */
 function inboxStatus(names: Names): string {
   const rows = (index: FilteredIndex, next?: '<=' | '>'): string =>
@@ -95,6 +102,8 @@ function inboxStatus(names: Names): string {
     `SELECT * FROM (SELECT TOP (1) ${since} AS [Since] FROM ${from} AND ${unleased} ORDER BY ${order}) AS s`;
   const refunded = (from: string, since: string): string =>
     `SELECT * FROM (SELECT TOP (${refundedSearch}) ${since} AS [Since] FROM ${from} ORDER BY i.[NextAttemptAtUtc]) AS s`;
+  const soonest = (from: string, why: string): string =>
+    `SELECT * FROM (SELECT TOP (${waitsSearch}) ${why} AS [Why], i.[NextAttemptAtUtc] AS [Due] FROM ${from} ORDER BY i.[NextAttemptAtUtc]) AS s`;
   // The index is on the texts. `rows` adds the digest, which tells apart types that differ only in case.
   const failed = `${rows('inbox_index_failed')} AND i.[Consumer] = ${binary('l.[Consumer]')} AND i.[MessageType] = ${binary('l.[MessageType]')}`;
   return `
@@ -110,6 +119,7 @@ SELECT l.[Consumer] AS [consumer], l.[MessageType] AS [message_type],
   ${age('a.[Since]')} AS [oldest_due_seconds], ${age('n.[LastClaimAtUtc]')} AS [last_claim_seconds],
   CASE WHEN n.[ThrottledUntilUtc] > ${now} THEN ${iso('n.[ThrottledUntilUtc]')} END AS [throttled_until],
   n.[ThrottledReason] AS [throttled_reason], n.[StartLog] AS [start_log],
+  y.[Scheduled] AS [waits_scheduled], y.[NotYet] AS [waits_not_yet], ${iso('y.[NextAt]')} AS [waits_next_at],
   f.[Missed] AS [on_failed_missed], ${laneState}
 FROM @lanes AS l
 LEFT JOIN ${names.inboxLanes} AS n ON n.[LaneDigest] = l.[LaneDigest]
@@ -119,6 +129,12 @@ CROSS APPLY ${ofRows(rows('inbox_index_waiting', '>'))} AS w
 CROSS APPLY ${ofKeys(rows('keys_index_due'))} AS kr
 CROSS APPLY ${ofKeys(rows('keys_index_waiting', '<='))} AS kc
 CROSS APPLY ${ofKeys(rows('keys_index_waiting', '>'))} AS kw
+CROSS APPLY (
+  SELECT SUM(IIF(t.[Why] = 'scheduled', 1, 0)) AS [Scheduled], SUM(IIF(t.[Why] = 'not yet', 1, 0)) AS [NotYet], MIN(t.[Due]) AS [NextAt] FROM (
+    ${soonest(`${rows('inbox_index_waiting', '>')} AND i.[State] < 2`, whyItWaits('i'))}
+    UNION ALL ${soonest(rows('keys_index_waiting', '>'), ofHead(names, whyItWaits('r')))}
+  ) AS t WHERE t.[Why] IS NOT NULL
+) AS y
 CROSS APPLY (
   SELECT COUNT(*) AS [Failed], ISNULL(SUM(s.[BlocksKey]), 0) AS [Blocked], COUNT(s.[FinalAttempt]) AS [Missed] FROM (
     SELECT TOP (${scanLimit}) i.[FinalAttempt], CONVERT(INT, ISNULL(i.[BlocksKey], 0)) AS [BlocksKey] FROM ${failed}

@@ -164,9 +164,9 @@ test('a run of nothing but waits is no wake without progress', async () => {
   );
   onTestFinished(() => replaceWaker('wakes', undefined));
   await add(['job']);
-  const handler = inboxHandler(options, throwing(notYet(3, 2)));
+  const handler = inboxHandler(options, throwing(notYet(100, 4)));
   await run(handler, { settings: { ...settings, inboxWakeQueueUrls: { 'order.placed': 'wakes' } } });
-  expect(bodies.filter((body) => readWake(body).wakeHops > 0)).toEqual([]);
+  expect(bodies.map(readWake)).toEqual([{ wakeHops: 0 }]);
 });
 
 describe('in a batch', () => {

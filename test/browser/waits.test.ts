@@ -1,0 +1,32 @@
+import { afterAll, expect, it } from 'vitest';
+import { startConsoleProcess } from '../support/console.ts';
+import { engine } from '../support/engine/engine.ts';
+import { addWaitingJobs } from '../support/engine/waiting-jobs.ts';
+import { button, inspect, see, watchedBrowser } from './browser.ts';
+
+const db = await engine.createDatabase();
+const running = await startConsoleProcess(['--url', db.url]);
+const browser = await watchedBrowser();
+afterAll(async () => {
+  await running.stop();
+  await db.drop();
+});
+
+it('says why jobs wait, and warns before it discards a scheduled one', async () => {
+  const { poll, job } = await addWaitingJobs(db);
+  const page = await browser.newPage();
+  await page.goto(running.url.href);
+  await see(page, '2 scheduled, 12 not ready');
+  await page.getByRole('link', { name: '15 waiting in' }).click();
+  await see(page, 'Scheduled by a delay');
+  await page.goto(`${running.url}#message?id=${poll}`);
+  await see(page, 'Why it waits');
+  expect(await page.getByText('What went wrong').count()).toBe(0);
+  await inspect(page);
+  await page.getByRole('link', { name: 'Follow this message' }).click();
+  await see(page, 'Nothing is held up');
+  await see(page, 'Not yet (wait 1 of 120): the video is rendering');
+  await page.goto(`${running.url}#message?id=${job}`);
+  await button(page, 'Discard').click();
+  await see(page, 'This includes 1 scheduled message');
+});
