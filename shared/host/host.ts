@@ -1,9 +1,9 @@
 import { setMaxListeners } from 'node:events';
-import { Deadline } from '../core/deadline.ts';
 import { defaults } from '../core/defaults.ts';
 import { between, flag, text, whole } from '../core/input.ts';
-import { closeConnections, closeIdleConnections } from '../lambda/runtime/connections.ts';
+import { closeIdleConnections } from '../lambda/runtime/connections.ts';
 import { type Health, healthOf, serveHealth } from './health.ts';
+import { stopOnSignals } from './signals.ts';
 import { type Task, Worker } from './worker.ts';
 
 /** The options that all hosts share. */
@@ -46,9 +46,6 @@ export interface Host {
   stop(): Promise<void>;
 }
 
-/** npm passes a terminal's Ctrl-C on, so one key press can arrive twice within this time. */
-const ECHO_MS = 100;
-
 /** Runs each task in a loop of its own until the host is stopped. */
 export async function startHost(tasks: readonly Task[], options: HostOptions): Promise<Host> {
   const {
@@ -58,19 +55,18 @@ export async function startHost(tasks: readonly Task[], options: HostOptions): P
     healthPort,
     healthAddress = '127.0.0.1',
   } = options;
-  const signals = options.stopOnSignals === false ? [] : ['SIGTERM', 'SIGINT'];
   const workers: Worker[] = [];
   const server = healthPort === undefined ? undefined : await serveHealth(workers, healthPort, healthAddress);
   const stopping = new AbortController();
   setMaxListeners(0, stopping.signal);
   const timing = { pollSeconds, timeoutSeconds, drainSeconds };
   workers.push(...tasks.map((task) => new Worker(task, timing, stopping.signal)));
-  const unlisten = stopOnSignals(signals, stop);
+  const unlisten = options.stopOnSignals === false ? undefined : stopOnSignals(stop);
 
   const stopped = Promise.all(workers.map(({ ended }) => ended)).then(async () => {
     await closeIdleConnections();
     server?.close();
-    unlisten();
+    unlisten?.();
   });
 
   function stop(): Promise<void> {
@@ -79,23 +75,4 @@ export async function startHost(tasks: readonly Task[], options: HostOptions): P
   }
 
   return { healthPort: server?.port, stopped, health: () => healthOf(workers), stop };
-}
-
-/** Returns a function that removes the listeners. */
-function stopOnSignals(signals: readonly string[], stop: () => void): () => void {
-  let echoEnds: Deadline | undefined;
-  function unlisten(): void {
-    for (const signal of signals) process.off(signal, listen);
-  }
-  function listen(signal: string): void {
-    echoEnds ??= Deadline.in(ECHO_MS);
-    stop();
-    if (signal !== 'SIGINT' || echoEnds.remainingMs() > 0) return;
-    unlisten();
-    // Our listener suppressed the signal's default action. An application that listens itself decides when to exit.
-    if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
-    else void closeConnections();
-  }
-  for (const signal of signals) process.on(signal, listen);
-  return unlisten;
 }

@@ -1,0 +1,39 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { text } from 'node:stream/consumers';
+import { expect, onTestFinished, test } from 'vitest';
+import { extract, withSources } from '../support/guides.ts';
+import { createMigratedDatabase } from '../support/migrated.ts';
+
+/** Its request sends the signal, and writes only after the host has stopped. */
+const application = `
+import { createServer } from 'node:http';
+import { inboxHandler, withTransaction } from 'relaybox/postgres/lambda';
+const orderPlaced = inboxHandler({ messageType: 'order.placed' }, async () => {});
+const server = createServer(async (_, response) => {
+  process.kill(process.pid, 'SIGTERM');
+  await host.stopped;
+  await withTransaction(({ tx }) => tx.query('SELECT 1'));
+  response.setHeader('connection', 'close').end('answered');
+});
+await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+`;
+const request = "console.log(await (await fetch('http://127.0.0.1:' + server.address().port)).text());";
+
+test("the guide's web server finishes its request after SIGTERM, and ends without a warning", async () => {
+  const db = await createMigratedDatabase();
+  onTestFinished(() => db.drop());
+  const file = `${extract('run-outside-lambda')}/server.ts`;
+  writeFileSync(file, withSources(application) + readFileSync(file, 'utf8') + request);
+  const child = spawn(process.execPath, [file], { env: { ...process.env, RELAYBOX_DATABASE_URL: db.url } });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const [stdout, stderr, [code]] = await Promise.all([
+    text(child.stdout),
+    text(child.stderr),
+    once(child, 'exit'),
+  ]);
+  expect(code, stderr).toBe(0);
+  expect(stdout).toContain('answered');
+  expect(stderr).not.toContain('RelayboxWarning');
+});
