@@ -1,4 +1,5 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
+import { sharedByCopies } from '../core/copies.ts';
 import { unsendable } from '../core/text.ts';
 import { names } from './envelope/names.ts';
 import { hopsOf } from './hops.ts';
@@ -16,20 +17,18 @@ export interface MessageContext {
 /** The inherited headers and their limits. The last two are the sizes that W3C requires everyone to pass on. */
 const INHERITED = { traceparent: 64, tracestate: 512, baggage: 8_192 };
 
-/** One call of a handler. */
-interface Handling {
-  readonly context: MessageContext;
-  /** The whole async context at its start, which includes its span and its invocation's deadline. */
-  start?: AsyncResource;
-}
+/** Each call of a handler has an object of its own here. Another copy of Relaybox may have put it there. */
+const storage = sharedByCopies('messageContext.1', () => new AsyncLocalStorage<MessageContext>());
 
-const storage = new AsyncLocalStorage<Handling>();
+/** The whole async context at the start of this copy's calls, which includes the span and the invocation's deadline. */
+const starts = new WeakMap<MessageContext, AsyncResource>();
 
 /** Runs a handler so that `outbox.add` knows which message caused the new ones. */
 export function withMessageContext<Result>(context: MessageContext, work: () => Result): Result {
-  const handling: Handling = { context };
-  return storage.run(handling, () => {
-    handling.start = new AsyncResource('RelayboxHandler');
+  const { headers, correlationId, replayed = false } = context;
+  const own = { headers, correlationId, replayed };
+  return storage.run(own, () => {
+    starts.set(own, new AsyncResource('RelayboxHandler'));
     return work();
   });
 }
@@ -42,8 +41,9 @@ export function tieToMessage(): <Result>(work: () => Result) => Result {
   const own = storage.getStore();
   return (work) => {
     const current = storage.getStore();
-    const foreign = current !== undefined && current !== own;
-    return foreign && own?.start ? own.start.runInAsyncScope(work) : work();
+    if (own === undefined || current === undefined || current === own) return work();
+    const start = starts.get(own);
+    return start ? start.runInAsyncScope(work) : storage.run(own, work);
   };
 }
 
@@ -73,12 +73,12 @@ export function commonContext(
 
 /** True inside the handler of a message that an operator has replayed. */
 export function isReplay(): boolean {
-  return storage.getStore()?.context.replayed === true;
+  return storage.getStore()?.replayed === true;
 }
 
 /** What a new message inherits. Oversized or unsendable values are left out, or a sender could make every `add` fail. */
 export function inherited(): MessageContext {
-  const context = storage.getStore()?.context;
+  const context = storage.getStore();
   if (context === undefined) return { headers: {} };
   const headers: Record<string, string> = { [names.hops]: String(hopsOf(context.headers) + 1) };
   for (const [name, limit] of Object.entries(INHERITED)) {

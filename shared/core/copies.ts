@@ -1,0 +1,41 @@
+/** A monorepo, a layer or a framework's bundles can load several copies of Relaybox into one process. */
+import { warnOnce } from './warn.ts';
+
+/** Copies are compared by identity, because one bundle can hold two. */
+export interface Copy {
+  readonly location: string;
+}
+
+/** A CommonJS bundle has no URL, and an ES module has no `__filename`. */
+const file =
+  typeof __filename === 'string' ? __filename : (import.meta.url ?? 'a bundle').replace('file://', '');
+
+export const thisCopy: Copy = {
+  location: file.replace(/[\\/](?:dist[\\/](?:cjs[\\/])?)?shared[\\/]core[\\/]copies\.[jt]s$/, ''),
+};
+
+/**
+ * A container that all copies share. They may be of different releases, so it must be a built-in one, and hold only
+ * plain data.
+ *
+ * @param name ends in a version. Data of another shape needs a new one
+ */
+export function sharedByCopies<Container>(name: `${string}.${number}`, create: () => Container): Container {
+  const holder = globalThis as Record<symbol, Container>;
+  const key = Symbol.for(`relaybox.${name}`);
+  const container = holder[key] ?? create();
+  // An assignment would throw if the global object is frozen.
+  Reflect.set(holder, key, container);
+  return container;
+}
+
+const reported = sharedByCopies('reportedProblems.1', () => new Set<string>());
+
+/** Warns once per process, even if both copies meet the problem. */
+export function warnOfOtherCopy(other: Copy, problem: string): void {
+  if (reported.has(problem)) return;
+  reported.add(problem);
+  warnOnce(
+    `This process has two copies of Relaybox, one in ${other.location} and one in ${thisCopy.location}. ${problem} See docs/special-cases.md#two-copies-in-one-process`,
+  );
+}
