@@ -1,22 +1,24 @@
 /**
- * Installs this folder's packages, unless they match its lock file already. Commands that run side by side may all call
- * this: each installs into a folder of its own and then renames it, so none sees a half-finished install.
+ * Installs the packages of this folder, or of the one given as an argument, unless they match its lock file already.
+ * Commands that run side by side may all call this: each installs into a folder of its own and then renames it, so none
+ * sees a half-finished install.
  */
 import { execSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative, resolve } from 'node:path';
 
 /** A copy of the lock file that the packages were installed from. */
 const STAMP = 'node_modules/.installed-lock.json';
 
-const here = (path: string): string => join(import.meta.dirname, path);
+const folder = process.argv[2] ?? import.meta.dirname;
+const here = (path: string): string => resolve(folder, path);
 
 function isInstalled(): boolean {
   return existsSync(here(STAMP)) && readFileSync(here(STAMP)).equals(readFileSync(here('package-lock.json')));
 }
 
 function install(): void {
-  console.error('Installing the test tools into test/.tools …');
+  console.error(`Installing the test tools into ${relative('.', folder)} …`);
   rmSync(here('node_modules'), { recursive: true, force: true });
   mkdirSync(here('.local'), { recursive: true });
   const staging = mkdtempSync(here('.local/install-'));

@@ -89,6 +89,36 @@ test('the topic and the bus in docs/deploying.md pass the checks, and reach thei
   expect(warningsOf(stack)).toEqual([]);
 });
 
+test("the vendors' guide leaves pg to a layer, and gives each function its tracer's settings", async () => {
+  const { stack, relaybox } = await firstBlock('deploying', 'emails.mts');
+  const folder = extract('trace-with-a-vendor');
+  mkdirSync(`${folder}/layer/nodejs`, { recursive: true });
+  mkdirSync(`${folder}/functions`);
+  writeFileSync(`${folder}/functions/write-invoice.ts`, "export { Client as handler } from 'pg';");
+  const blocks = ['1.ts', '2.ts', '3.ts', '4.ts'].map((name) => readFileSync(`${folder}/${name}`, 'utf8'));
+  const [layer = '', datadog = '', ...variables] = blocks;
+  writeFileSync(`${folder}/all.ts`, [layer.replace(/const bundling = .*/, datadog), ...variables].join(''));
+  const { write } = await load(folder, 'all.ts', (code) => {
+    const located = code.replace("'layer'", JSON.stringify(`${folder}/layer`));
+    return `${located.replace('\n\n', '\nexport function write(relaybox, dsn) {\n')}}`;
+  });
+  write.call(stack, relaybox, 'https://key@sentry.example/1');
+  const functions = Template.fromStack(stack).findResources('AWS::Lambda::Function', {
+    Properties: { Layers: [{ Ref: Match.stringLikeRegexp('^Pg') }] },
+  });
+  const { Environment, Code } = Object.values(functions)[0]?.Properties ?? {};
+  expect(Environment.Variables).toMatchObject({
+    NODE_OPTIONS: expect.stringContaining('sentry.mjs'),
+    OTEL_NODE_ENABLED_INSTRUMENTATIONS: expect.stringContaining('pg'),
+  });
+  const bundle = readFileSync(
+    `${App.of(stack)?.outdir}/asset.${Code.S3Key.replace('.zip', '')}/index.mjs`,
+    'utf8',
+  );
+  expect(bundle).toMatch(/require\('dd-trace'\).*from"pg"/s);
+  expect(warningsOf(stack)).toEqual([]);
+});
+
 test("the example in docs/construct.md passes the checks, and sets its handler's memory and timeout", async () => {
   const { stack } = await firstBlock('construct', 'write-invoice.ts');
   const template = Template.fromStack(stack);
