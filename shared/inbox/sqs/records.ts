@@ -79,12 +79,24 @@ export class RecordReader {
 
   /** Counts and logs a message that will not run. */
   note(note: Note, record: SqsRecord, message: ReadMessage): void {
-    this.#notes.note(note, this.laneOf(message), () => logFields(record, message));
+    this.#notes.note(note, this.laneOf(message), () => ({
+      ...logFields(record, message),
+      ...adviceOn(note, message),
+    }));
   }
 
   noteUnreadable(record: SqsRecord, reason: string): void {
     this.#notes.note('Unreadable', UNREADABLE_TYPE, () => ({ sqsMessageId: record.messageId, reason }));
   }
+}
+
+/** The advice is a field of its own, because a log filter may match the line's text. */
+function adviceOn(note: Note, { messageType }: ReadMessage): Record<string, string> {
+  if (note !== 'DuplicatesThatDiffer' || !messageType.startsWith('io.debezium.')) return {};
+  return {
+    advice:
+      'Debezium gives several changes the same id. To keep them all, add the mapping in docs/guides/receive-foreign-events.md#receive-from-debezium',
+  };
 }
 
 /** Describes messages from a queue for a span. */
