@@ -1,6 +1,7 @@
 /** Delayed jobs, while 0.7.0 and today's code run side by side. 0.7.0 is the last release without them. */
 import assert from 'node:assert/strict';
 import { expect, inject, onTestFinished, test } from 'vitest';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { useDatabase } from '../releases/support/checks.ts';
 import { installed, workingTree } from '../releases/support/installation.ts';
 
@@ -8,7 +9,10 @@ const build = inject('builds').find(({ version }) => version === '0.7.0');
 assert(build);
 const earlier = await installed(build);
 const today = await workingTree();
-const { withTransaction } = today.lambda;
+
+/** Without `settings`, it would stay on the first test's database. */
+const withTransaction: typeof today.lambda.withTransaction = (work) =>
+  today.lambda.withTransaction(work, { settings: readSettings(process.env) });
 
 const atOnce = { source: 'shop', id: 'now', messageType: 'remind', payload: 1 };
 const delayed = [
