@@ -1,7 +1,7 @@
 import middy from '@middy/core';
 import { afterAll, afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
-import { defineMessages, type NewInboxMessage, Rejected } from '../../../../shared/index.ts';
+import { defineMessages, type NewInboxMessage, NotYet, Rejected } from '../../../../shared/index.ts';
 import { inboxHandlerFor } from '../../../../shared/lambda/functions/inbox-handler.ts';
 import { sqsConsumerFor } from '../../../../shared/lambda/functions/sqs-consumer.ts';
 import { transactionalFor } from '../../../../shared/lambda/functions/transactional.ts';
@@ -112,7 +112,9 @@ describe.each(Object.entries(ways))('the inbox of %s', (_, run) => {
       results = await Promise.all([inbox.cancel(job), inbox.add({ ...job, payload: 2 })]);
     });
     expect(results).toEqual(['cancelled', { id: job.id, added: true }]);
-    expect(await db.rows('inbox', { message_type: 'paid' })).toMatchObject([{ payload: '2', next_attempt_at_utc: expect.any(String) }]);
+    expect(await db.rows('inbox', { message_type: 'paid' })).toMatchObject([
+      { payload: '2', next_attempt_at_utc: expect.any(String) },
+    ]);
   });
 
   it('neither stores nor wakes after an error', async () => {
@@ -146,6 +148,15 @@ it("a handler cancels its own consumer's job", async () => {
   const options = { messageType: 'cause', consumer: 'billing', settings };
   await inboxHandlerFor(lambdaEngine)(options, (_, { inbox }) => inbox.cancel(webhook))({}, context);
   expect(await db.rows('inbox', { message_type: 'paid' })).toMatchObject([{ consumer: '' }]);
+});
+
+it('a job that waits after NotYet has run, so it cannot be cancelled', async () => {
+  await withTransaction(({ inbox }) => inbox.add(webhook), { settings });
+  const wait = () => Promise.reject(new NotYet(86_400, { maxTimes: 1 }));
+  await inboxHandlerFor(lambdaEngine)({ messageType: 'paid', settings }, wait)({}, context);
+  expect(await withTransaction(({ inbox }) => inbox.cancel(webhook), { settings })).toBe('too-late');
+  const waiting = { state: 0, retry_count: 0, next_attempt_at_utc: expect.any(String) };
+  expect(await db.rows('inbox')).toMatchObject([waiting]);
 });
 
 it('testTools has an inbox and a cancel that answer like the real ones', async () => {
