@@ -47,7 +47,8 @@ export class MemoryLanes {
     Object.assign(lane, {
       failures: lane.failures + 1,
       unavailableUntil: now() + request.pauseSeconds * 1000,
-      tried: [...new Set([...lane.tried, ...request.tried])],
+      // The latest comes last, also if it was tried before, because the next probe avoids it.
+      tried: [...lane.tried.filter((id) => !request.tried.includes(id)), ...new Set(request.tried)],
       probeToken: null,
       probeUntil: 0,
     });
