@@ -14,8 +14,8 @@ import { lambdaTelemetry } from '../lambda/runtime/telemetry.ts';
  */
 export type WorkerState = 'starting' | 'ok' | 'failing' | 'stuck' | 'stopping';
 
-/** One turn of a worker's loop. */
-export interface Turn {
+/** One iteration of a worker's loop. */
+export interface Iteration {
   /** True at the start, after a failure, and once a minute. It stands in for Lambda's schedule. */
   readonly sweep: boolean;
   readonly signal: AbortSignal;
@@ -23,11 +23,11 @@ export interface Turn {
   context(): InvocationContext;
 }
 
-/** What a worker repeats. `run` returns true if it waits for work itself, so that the next turn can start at once. */
+/** What a worker repeats. `run` returns true if it waits for work itself, so that the next iteration can start at once. */
 export interface Task {
   readonly name: string;
-  run(turn: Turn): Promise<boolean>;
-  /** Called after the last turn. */
+  run(iteration: Iteration): Promise<boolean>;
+  /** Called after the last iteration. */
   end?(): void;
 }
 
@@ -73,7 +73,7 @@ export class Worker {
       if (sweep) nextSweep = Deadline.in(SWEEP_MS);
       // Counted from the start, so a run that ran out of time is followed at once.
       const nextPoll = Deadline.in(pollSeconds * 1000);
-      const more = await this.#turn(task, sweep, timing);
+      const more = await this.#iterate(task, sweep, timing);
       failures = this.#state === 'failing' ? failures + 1 : 0;
       if (more) continue;
       const ms = failures > 0 ? backoffSeconds(failures, backoff) * 1000 : nextPoll.remainingMs();
@@ -81,13 +81,13 @@ export class Worker {
     }
   }
 
-  async #turn(task: Task, sweep: boolean, timing: Timing): Promise<boolean> {
+  async #iterate(task: Task, sweep: boolean, timing: Timing): Promise<boolean> {
     const timeoutMs = timing.timeoutSeconds * 1000;
     const drainMs = timing.drainSeconds * 1000;
-    // A signal per turn, so that listeners left on it do not pile up for the life of the process.
-    const turn = new AbortController();
-    const { signal } = turn;
-    const abort = () => turn.abort(this.#signal.reason);
+    // A signal per iteration, so that listeners left on it do not pile up for the life of the process.
+    const controller = new AbortController();
+    const { signal } = controller;
+    const abort = () => controller.abort(this.#signal.reason);
     this.#signal.addEventListener('abort', abort);
     const identity = { functionName: task.name, awsRequestId: randomUUID() };
     const context = (): InvocationContext => {
