@@ -92,7 +92,9 @@ async function decide(target: Target, command: Decision, requests: Requests, opt
   const scheduled = scheduledNote([answer], options.state);
   const notes =
     hint + (scheduled ? `\n${scheduled}` : '') + (options.now ? whenTheyRun(answer, options) : '');
-  return { answer, text: outcomeText(verb, answer) + notes, finding: refused.length > 0 };
+  // `scheduled` only serves the text. A field of `--json` could never change again.
+  const json = { ...answer, changed: changed.map(({ scheduled: _, ...message }) => message) };
+  return { answer: json, text: outcomeText(verb, answer) + notes, finding: refused.length > 0 };
 }
 
 function requestsOf(command: Decision, given: readonly string[], options: DecisionOptions): Requests {

@@ -51,7 +51,9 @@ export function addLanes(program: Cli): void {
 
 async function status(target: Target) {
   const answer = await target.ask({ command: 'status' });
-  return { answer, text: withNote(statusText(answer), unseenNote(answer)) };
+  // `waits` only serves the text. A field of `--json` could never change again.
+  const lanes = answer.lanes.map(({ waits, ...lane }) => lane);
+  return { answer: { ...answer, lanes }, text: withNote(statusText(answer), unseenNote(answer)) };
 }
 
 async function pause(target: Target, options: Options & { reason: string; for?: number; force?: boolean }) {

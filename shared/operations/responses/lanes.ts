@@ -84,7 +84,7 @@ export interface LaneStatus {
   };
   /** Delayed, or waiting after `NotYet` or for a retry. */
   readonly waiting: Count;
-  /** Only an inbox lane has it, and only if the application asked for some of its waits. */
+  /** @internal Only an inbox lane has it, and only if the application asked for some of its waits. */
   readonly waits?: LaneWaits;
   /** Behind an earlier message of the same key. */
   readonly parked: Count;

@@ -25,6 +25,15 @@ test('status counts scheduled jobs and those that are not ready, and says when t
   expect(await printed('status')).toContain(`2 scheduled, 12 not ready, next at ${first}`);
 });
 
+test.each([
+  ['status', '"lanes":[{'],
+  ['discard --all --type order.placed --state waiting --reason test --dry-run', '"changed":[{'],
+])('the JSON of "%s" has no field that only serves the text', async (line, list) => {
+  const json = await printed(`${line} --json`);
+  expect(json).toContain(list);
+  expect(json).not.toMatch(/"(waits|scheduled)":/);
+});
+
 test('list says why each message waits', async () => {
   const text = await printed('list --inbox --state waiting');
   for (const why of [NOT_YET, 'Scheduled by a delay', 'HTTP 500']) expect(text).toContain(why);
