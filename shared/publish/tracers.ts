@@ -11,10 +11,11 @@ interface BatchEntry {
 
 /** Calls `restore` at the last step before the SDK turns the input into a request. */
 export function afterTracers<Input>(
-  command: { readonly input: Input; readonly middlewareStack: object },
+  command: { readonly input: Input; readonly middlewareStack?: object },
   restore: (input: Input) => void,
 ): void {
-  (command.middlewareStack as SQSClient['middlewareStack']).add(
+  // An application's test may replace the command's class with one that only holds the input.
+  (command.middlewareStack as SQSClient['middlewareStack'] | undefined)?.add(
     (next) => (args) => {
       restore(args.input as Input);
       return next(args);
