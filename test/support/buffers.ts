@@ -18,7 +18,11 @@ export interface CountingServer {
  * On the shared server, a vacuum or a transaction in another database would change the counts.
  */
 export async function countingServer(): Promise<CountingServer> {
-  const server = await startPostgres({ durable: false, settings: ['autovacuum=off'] });
+  // A vacuum cannot mark a page as visible to all until the commits on it have been flushed.
+  const server = await startPostgres({
+    durable: false,
+    settings: ['autovacuum=off', 'synchronous_commit=on'],
+  });
   const admin = new pg.Pool({ connectionString: server.url }).on('error', () => undefined);
   afterAll(() => admin.end().finally(() => server.stop()));
   await admin.query(neighbours);

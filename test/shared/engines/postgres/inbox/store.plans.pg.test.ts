@@ -6,25 +6,23 @@ import { claimHeads, claimUnkeyed } from '../../../../../shared/engines/postgres
 import { insertNew } from '../../../../../shared/engines/postgres/inbox/ingest.ts';
 import { keyLeases } from '../../../../../shared/engines/postgres/inbox/lease-keys.ts';
 import { postgresInboxStore } from '../../../../../shared/engines/postgres/inbox/store.ts';
+import { postgresNames } from '../../../../../shared/engines/postgres/names.ts';
+import { countingServer } from '../../../../support/buffers.ts';
 import { claimRequest, inboxRow, limits } from '../../../../support/inbox-rows.ts';
-import { createMigratedDatabase } from '../../../../support/migrated.ts';
 
-const db = await createMigratedDatabase();
-const names = db.tables;
-const database = connect({ url: db.url });
+const { url, admin } = await countingServer();
+const names = postgresNames();
+const database = connect({ url });
 const store = postgresInboxStore(database, names);
 const query = { ...claimRequest({ maxRetries: 7 }), joining: false };
-afterAll(async () => {
-  await database.end();
-  await db.drop();
-});
+afterAll(() => database.end());
 
 /** Every statement that the store sends to claim and settle an unkeyed and a keyed message. */
 async function sentWhileHandling(): Promise<[string, string, unknown[]][]> {
   const sent = new Map<string, unknown[]>();
   const query = (text: string, values: unknown[] = []) => {
     if (!text.startsWith('SET ')) sent.set(text, values);
-    return db.pool.query(text, values);
+    return admin.query(text, values);
   };
   const begin = async () => Object.assign(await database.begin(limits), { executor: { query } });
   const recording = postgresInboxStore({ query, begin }, names);
@@ -54,8 +52,8 @@ interface Plan {
 async function explain(text: string, values: unknown[]): Promise<{ buffers: number; scanned: string[] }> {
   // Dead rows from the rollback would add to the next cost. Freezing puts every page in the same state, which matters
   // because a lock on a frozen page reads one page more.
-  await db.pool.query('VACUUM (FREEZE) inbox_messages, inbox_keys');
-  const client = await db.pool.connect();
+  await admin.query('VACUUM (FREEZE) inbox_messages, inbox_keys');
+  const client = await admin.connect();
   try {
     await client.query('BEGIN');
     const { rows } = await client.query(`EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) ${text}`, values);
@@ -85,7 +83,7 @@ async function claimOf(messageType: string) {
     begin: () => database.begin(limits),
     // Only the keys' leases really run, because the statement for the heads needs them.
     async query(text: string, values: unknown[] = []) {
-      if (costs.push(await explain(text, values)) === 2) leased = await db.pool.query(text, values);
+      if (costs.push(await explain(text, values)) === 2) leased = await admin.query(text, values);
       return leased ?? { rows: [], rowCount: 0 };
     },
   };
@@ -93,7 +91,7 @@ async function claimOf(messageType: string) {
   await claimKeyed(explaining, { ...query, messageType });
   const [unkeyed, keyed, heads] = costs;
   assert(unkeyed && keyed && heads);
-  await db.pool.query(
+  await admin.query(
     `UPDATE inbox_keys SET lock_token = NULL, locked_until_utc = '-infinity' WHERE lock_token IS NOT NULL`,
   );
   return { unkeyed, keyed, heads };
@@ -103,11 +101,7 @@ const insert = `INSERT INTO inbox_messages (id, source, external_message_id, mes
   partition_key, next_attempt_at_utc, processed_at_utc, blocks_key, last_error)`;
 
 beforeAll(async () => {
-  // These tests count page reads. A background ANALYZE would stop their own VACUUM from removing rows.
-  await db.pool.query(
-    `ALTER TABLE inbox_messages SET (autovacuum_enabled = false); ALTER TABLE inbox_keys SET (autovacuum_enabled = false)`,
-  );
-  await db.pool.query(
+  await admin.query(
     `${insert} SELECT gen_random_uuid(), 'shop', 'history' || n, 'order.placed', '{}', now(), 2, CASE WHEN n % 2 = 0 THEN 'h' || n END, NULL, now(), false, NULL
      FROM generate_series(1, 200000) n`,
   );
@@ -127,15 +121,15 @@ beforeAll(async () => {
     }
   }
   // A tiny table is simply read as a whole.
-  await db.pool.query(
+  await admin.query(
     `INSERT INTO inbox_keys (consumer, source, partition_key, head_sequence, head_type) SELECT '', 'shop', 'other' || n, n, 'other' FROM generate_series(1, 10000) n`,
   );
-  await db.pool.query('VACUUM ANALYZE inbox_messages, inbox_keys, inbox_lanes');
+  await admin.query('VACUUM ANALYZE inbox_messages, inbox_keys, inbox_lanes');
 }, 120_000);
 
 test('claims are heap-only updates: no index is written', async () => {
   // A new connection, so its counters start at zero.
-  const client = new pg.Client(db.url);
+  const client = new pg.Client(url);
   await client.connect();
   try {
     await client.query('BEGIN');
@@ -158,7 +152,7 @@ test('claims are heap-only updates: no index is written', async () => {
 
 describe('a claim’s cost does not depend on what is not due', () => {
   test('200,000 ended rows, 10,000 waiting keys, 100,000 delayed messages and a blocked key with 100,000 followers', async () => {
-    await db.pool.query(
+    await admin.query(
       `${insert} SELECT gen_random_uuid(), 'shop', 'delayed' || n, 'order.placed', '{}', now(), 0, NULL, now() + interval '1 h', NULL, false, NULL
        FROM generate_series(1, 100000) n;
        ${insert} SELECT gen_random_uuid(), 'shop', 'waiting' || n, 'order.placed', '{}', now(), 0, 'w' || n, now() + interval '1 h', NULL, false, 'no'
@@ -178,7 +172,7 @@ describe('a claim’s cost does not depend on what is not due', () => {
         expect(mixed[part].scanned, `${part} ${round}`).toEqual([]);
         expect(mixed[part].buffers, `${part} ${round}`).toBeLessThanOrEqual(twin[part].buffers * 1.2);
       }
-      await db.pool.query('VACUUM ANALYZE inbox_messages, inbox_keys');
+      await admin.query('VACUUM ANALYZE inbox_messages, inbox_keys');
     }
   }, 120_000);
 
@@ -202,12 +196,12 @@ describe('a claim’s cost does not depend on what is not due', () => {
 });
 
 test('the search for the next due time stops at the first message that is free', async () => {
-  await db.pool.query(`${insert} SELECT gen_random_uuid(), 'shop', 'backlog-' || i, 'backlog', repeat('x', 400), now(), 0,
+  await admin.query(`${insert} SELECT gen_random_uuid(), 'shop', 'backlog-' || i, 'backlog', repeat('x', 400), now(), 0,
     NULL, NULL, NULL, false, NULL FROM generate_series(1, 1000) AS i`);
   const costs: number[] = [];
   async function query(text: string, values: unknown[] = []) {
     costs.push((await explain(text, values)).buffers);
-    return await db.pool.query(text, values);
+    return await admin.query(text, values);
   }
   const explaining = postgresInboxStore({ query, begin: () => database.begin(limits) }, names);
   expect(await explaining.secondsToNextDue({ consumer: '', messageType: 'backlog' })).toBe(0);

@@ -1,4 +1,5 @@
-import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
+import { postgresNames } from '../../../../../shared/engines/postgres/names.ts';
 import { strandedKeys } from '../../../../../shared/engines/postgres/operations/maintenance.ts';
 import { runnerOn } from '../../../../../shared/engines/postgres/operations/runner.ts';
 import {
@@ -7,11 +8,12 @@ import {
   outboxLanes,
   outboxStatus,
 } from '../../../../../shared/engines/postgres/operations/status.ts';
+import { countingServer } from '../../../../support/buffers.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
 
 const history = 200_000;
-const { pool, tables, drop } = await createMigratedDatabase();
-afterAll(() => drop());
+const { admin: pool } = await countingServer();
+const tables = postgresNames();
 
 interface PlanNode {
   readonly [name: string]: unknown;

@@ -1,10 +1,12 @@
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import { shielded } from '../../../../../shared/engines/postgres/driver/execute.ts';
+import { postgresNames } from '../../../../../shared/engines/postgres/names.ts';
 import { postgresOutboxStore } from '../../../../../shared/engines/postgres/outbox/store.ts';
 import type { FullOutboxStore, LaneLease } from '../../../../../shared/outbox/store/store.ts';
 import { KEEP, mustLease, outboxRow, outcome } from '../../../../../shared/store-suite/outbox/harness.ts';
-import { createMigratedDatabase, type MigratedDatabase } from '../../../../support/migrated.ts';
+import { countingServer } from '../../../../support/buffers.ts';
+import { createMigratedDatabase } from '../../../../support/migrated.ts';
 
 /** A node of `EXPLAIN (FORMAT JSON)`. */
 interface PlanNode {
@@ -18,30 +20,27 @@ interface PlanNode {
 
 const BUCKETS = Array.from({ length: 16 }, (_, bucket) => bucket);
 
-let db: MigratedDatabase;
+const { admin } = await countingServer();
+const names = postgresNames();
 let store: FullOutboxStore;
 /** Statements of the store, newest last. */
 const sent: { readonly text: string; readonly values: unknown[] }[] = [];
 
 beforeAll(async () => {
-  db = await createMigratedDatabase();
-  // These tests count page reads. A background ANALYZE would stop their own VACUUM from removing rows.
-  await db.pool.query(`ALTER TABLE ${db.tables.outbox} SET (autovacuum_enabled = false)`);
   store = postgresOutboxStore(
     {
       query(text, values = []) {
         sent.push({ text, values });
-        return db.pool.query(text, values);
+        return admin.query(text, values);
       },
     },
-    db.tables,
+    names,
   );
   await insert({ count: 200_000, lane: 'orders', state: 2, ended: 'now()' });
   await insert({ count: 200, lane: 'orders', key: "'k' || i % 20" });
   await insert({ count: 50, lane: 'orders', next: "now() + interval '1 hour'" });
-  await db.pool.query(`VACUUM ANALYZE ${db.tables.outbox}`);
+  await admin.query(`VACUUM ANALYZE ${names.outbox}`);
 }, 120_000);
-afterAll(() => db.drop());
 
 interface Rows {
   readonly count: number;
@@ -56,8 +55,8 @@ interface Rows {
 async function insert(rows: Rows): Promise<void> {
   const { count, lane, key = 'NULL', next = 'NULL', state = 0, ended = 'NULL' } = rows;
   const sequence = rows.sequence ?? `nextval('"public"."outbox_messages_relaybox_seq"')`;
-  await db.pool.query(
-    `INSERT INTO ${db.tables.outbox} (id, destination, message_type, payload, created_at_utc, partition_key,
+  await admin.query(
+    `INSERT INTO ${names.outbox} (id, destination, message_type, payload, created_at_utc, partition_key,
        next_attempt_at_utc, state, processed_at_utc, sequence)
      SELECT gen_random_uuid(), $1, 't', repeat('x', 400), now(), ${key}, ${next}, $2, ${ended}, ${sequence}
      FROM generate_series(1, $3) AS i`,
@@ -69,7 +68,7 @@ async function explain(
   statement: { readonly text: string; readonly values: unknown[] },
   options = '',
 ): Promise<PlanNode> {
-  const { rows } = await db.pool.query(`EXPLAIN (FORMAT JSON${options}) ${statement.text}`, statement.values);
+  const { rows } = await admin.query(`EXPLAIN (FORMAT JSON${options}) ${statement.text}`, statement.values);
   return rows[0]['QUERY PLAN'][0].Plan;
 }
 
@@ -200,7 +199,7 @@ describe('promise 7: blocked messages do not slow down due ones', () => {
     const began = performance.now();
     const met = await meetFollowers('mixed');
     console.info(`met 100,000 followers in ${met} reads, ${Math.round(performance.now() - began)} ms`);
-    await db.pool.query(`VACUUM ANALYZE ${db.tables.outbox}`);
+    await admin.query(`VACUUM ANALYZE ${names.outbox}`);
 
     const [twin, mixed] = [await costOf('twin'), await costOf('mixed')];
     console.info('a read without and with blocked keys', twin, mixed);
@@ -255,7 +254,7 @@ function buffersOf(plan: PlanNode): number {
 }
 
 async function keyIn(buckets: readonly number[]): Promise<string> {
-  const { rows } = await db.pool.query(
+  const { rows } = await admin.query(
     `SELECT 'hot-' || n AS key FROM generate_series(1, 5000) AS n WHERE (hashtextextended('hot-' || n, 0) & 63) = ANY ($1) LIMIT 1`,
     [buckets],
   );
