@@ -1,5 +1,4 @@
-import { connect, createServer, type Socket } from 'node:net';
-import { freePort } from '../../shared/testing/postgres.ts';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 /** A real PostgreSQL server behind a proxy that translates its errors. */
 export interface ForeignServer {
@@ -47,10 +46,9 @@ export async function foreignServer(target: string): Promise<ForeignServer> {
     client.on('close', () => upstream.destroy());
     upstream.on('close', () => client.end());
   });
-  const port = await freePort();
-  await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const url = new URL(target);
-  url.port = String(port);
+  url.port = String((server.address() as AddressInfo).port);
   return {
     url: url.href,
     errors: () => count,

@@ -1,5 +1,4 @@
-import { connect, createServer, type Socket } from 'node:net';
-import { freePort } from '../../shared/testing/postgres.ts';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 /** A proxy that a test can cut or silence. */
 export interface TcpProxy {
@@ -55,10 +54,9 @@ export async function tcpProxy(
     client.on('close', () => upstream.destroy());
     upstream.on('close', () => silent.has(client) || client.destroy());
   });
-  const port = await freePort();
-  await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const url = new URL(target);
-  url.port = String(port);
+  url.port = String((server.address() as AddressInfo).port);
   return {
     url: url.href,
     silence: () => {
