@@ -99,8 +99,7 @@ describe('a handler frozen inside its transaction', () => {
     });
     await db.inbox.ingest([inboxRow({ payload: '{"n":1}' })]);
     const timeoutMs = 10_000;
-    await addFunction('freezes.ts', { timeoutMs, concurrency: 2 });
-    const began = performance.now();
+    await addFunction('freezes.ts', { timeoutMs: 600_000 }, { TIMEOUT_MS: String(timeoutMs) });
     const frozen = host.invoke('handler', {}).catch((error: unknown) => error);
     await until(
       () => lines,
@@ -108,20 +107,23 @@ describe('a handler frozen inside its transaction', () => {
       20_000,
     );
     const [pid] = host.pids('handler');
-    process.kill(pid as number, 'SIGSTOP');
     const locked = writeStock();
     try {
       // Nothing kills the process early. If the locks are released, the server ended the transaction.
-      const left = began + timeoutMs - 500 - performance.now();
-      const gone = await Promise.race([locked.then(() => true), sleep(left, false)]);
-      expect(gone).toBe(engine.endsIdleTransactions);
+      if (engine.endsIdleTransactions) {
+        // A lease outlasts its function's timeout.
+        const idleMs = Number(/may idle for (\d+) ms/.exec(lines.join())?.[1]);
+        expect(idleMs).toBeGreaterThan(0);
+        expect(idleMs).toBeLessThan(timeoutMs - 500);
+        await locked;
+      } else expect(await Promise.race([locked, sleep(timeoutMs, 'locked')])).toBe('locked');
     } finally {
       process.kill(pid as number, 'SIGCONT');
     }
     // Once resumed, it carries on and finds that its transaction or its lease is gone.
     await locked;
     await frozen;
-    await sweepUntilAllEnded(15_000);
+    await sweepUntilAllEnded(60_000);
     const [stock] = await db.sql({
       postgres: 'SELECT left_over FROM stock',
       sqlserver: 'SELECT [LeftOver] AS [left_over] FROM dbo.Stock',
@@ -129,7 +131,7 @@ describe('a handler frozen inside its transaction', () => {
     expect(stock).toEqual({ left_over: 9 });
     expect(await db.effects.all()).toEqual(['1']);
     expect(await db.rows('inbox', {}, { columns: ['state'] })).toEqual([{ state: 2 }]);
-  }, 70_000);
+  }, 120_000);
 });
 
 /** Waits for the row's lock. */

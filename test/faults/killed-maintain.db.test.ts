@@ -170,6 +170,8 @@ describe('maintenance that is killed with buckets leased for a repair', () => {
     const leased = await db.secondsLeft('leases', 'locked_until_utc', { lock_token: not(null) });
     expect(leased).toHaveLength(1);
     expect(leased[0]).toBeLessThan(20);
+    // The next cycle needs a new process, whose start could outlast the lease.
+    await db.update('leases', { locked_until_utc: secondsFromNow(3_600) }, { lock_token: not(null) });
     const meanwhile = await cycle();
     expect(meanwhile).toMatchObject({ releasedOrphans: 0, removed: { outbox: 1 }, failed: {} });
     // Its lease expires.

@@ -57,13 +57,18 @@ function killRelays(
 ): () => number {
   let sent = 0;
   let killed = 0;
+  // A relay sends several batches at once, but can die only once.
+  const doomed = new Set<string>();
+  const senderOf = (userAgent: string) => /app\/(relays\.\d+)/.exec(userAgent)?.[1] ?? '';
   for (const { n, when } of batches) {
     let instance = '';
     world.gate.inject({
-      match: ({ target }) => target === 'AmazonSQS.SendMessageBatch' && ++sent >= n,
+      match: ({ target, userAgent }) =>
+        target === 'AmazonSQS.SendMessageBatch' && ++sent >= n && !doomed.has(senderOf(userAgent)),
       times: 1,
       onHit: ({ userAgent }) => {
-        instance = /app\/(relays\.\d+)/.exec(userAgent)?.[1] ?? '';
+        instance = senderOf(userAgent);
+        doomed.add(instance);
       },
       fault: {
         kind: 'hold',

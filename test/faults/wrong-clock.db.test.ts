@@ -1,8 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { MaintainReport } from '../../shared/operations/maintain.ts';
-import { engine } from '../support/engine/engine.ts';
 import { createRelayWorld, type RelayWorld } from '../support/engine/relay-world.ts';
-import { daysAgo, not } from '../support/engine/values.ts';
+import { daysAgo, not, secondsFromNow } from '../support/engine/values.ts';
 import { inboxRow } from '../support/inbox-rows.ts';
 import { until } from '../support/until.ts';
 import type { Fate } from './children/points.ts';
@@ -36,13 +35,18 @@ async function add(
     INBOX_TABLE: world.db.tables.inbox,
     ...more,
   };
-  await functions.add(name, { entry, env, timeoutMs: entry === 'keeps-time' ? engine.shortMs : 20_000 });
+  await functions.add(name, { entry, env, timeoutMs: 60_000 });
   return name;
 }
 
-const relaying = (url: string, leaseSeconds: number) => ({
+/** Both are ready before either runs, or the first could finish the work alone. */
+function addBoth(entry: string, more: Readonly<Record<string, string>>): Promise<string[]> {
+  return Promise.all([add(entry, 'ahead', more), add(entry, 'behind', more)]);
+}
+
+const relaying = (url: string) => ({
   RELAYBOX_DESTINATIONS: JSON.stringify({ orders: { type: 'sqs', url } }),
-  RELAYBOX_LEASE_SECONDS: String(leaseSeconds),
+  RELAYBOX_LEASE_SECONDS: '60',
 });
 const handling = { RELAYBOX_MESSAGE_LEASE_SECONDS: '1', RELAYBOX_LEASE_MARGIN_SECONDS: '1' };
 
@@ -59,20 +63,22 @@ describe('functions whose clocks are an hour ahead and an hour behind, at once',
   it('publish nothing early, late or twice', async () => {
     const { db } = world;
     const queue = await world.queue('orders');
+    // The first send waits until the test has seen a lease.
+    const seen = Promise.withResolvers<readonly (number | null)[]>();
+    const readLeases = async () => {
+      seen.resolve(await db.secondsLeft('leases', 'locked_until_utc', { lock_token: not(null) }));
+      return 'go on' as const;
+    };
+    world.gate.inject({ fault: { kind: 'hold', when: 'before', until: readLeases }, times: 1 });
     // Each send is slow, so a relay that judged leases by its own clock would take the message over.
     world.gate.inject({ fault: { kind: 'delay', ms: 400 } });
+    const relays = await addBoth('relays', relaying(queue.url));
     const message = (n: number) => ({ destination: 'orders', messageType: 'order.placed', payload: { n } });
     await db.add(
       Array.from({ length: 60 }, (_, n) => ({ ...message(n), ...(n % 6 === 0 && { delaySeconds: 3 }) })),
     );
-    for (const clock of ['ahead', 'behind'] as const)
-      functions.sweep(await add('relays', clock, relaying(queue.url, 30)));
-    await until(
-      () => db.count('leases', { lock_token: not(null) }),
-      (leased) => leased > 0,
-      30_000,
-    );
-    expectNear(await db.secondsLeft('leases', 'locked_until_utc', { lock_token: not(null) }));
+    for (const name of relays) functions.sweep(name);
+    expectNear(await seen.promise);
     await until(
       () => world.states(),
       (states) => states[2] === 60,
@@ -94,8 +100,7 @@ describe('functions whose clocks are an hour ahead and an hour behind, at once',
       return n % 3 === 0 ? { n, at: 'throws' } : { n, takesMs: 300 };
     });
     await ingest(fates);
-    for (const clock of ['ahead', 'behind'] as const)
-      functions.sweep(await add('keeps-time', clock, handling));
+    for (const name of await addBoth('keeps-time', handling)) functions.sweep(name);
     await until(
       () => db.count('inbox', { state: 2 }),
       (handled) => handled === 12,
@@ -117,7 +122,7 @@ describe.each([
     const queue = await world.queue('orders');
     await db.add([{ destination: 'orders', messageType: 'order.placed', payload: 1 }]);
     await ingest([{ n: 1, at: 'written' }]);
-    const relay = await add('relays', clock, relaying(queue.url, 2));
+    const relay = await add('relays', clock, relaying(queue.url));
     const handler = await add('keeps-time', clock, handling);
     const kill = async () => {
       functions.host.kill(relay, `${relay.slice(0, 12)}.1`);
@@ -129,7 +134,10 @@ describe.each([
     }
     expectNear(await db.secondsLeft('leases', 'locked_until_utc', { lock_token: not(null) }));
     expectNear(await db.secondsLeft('inbox', 'locked_until_utc', { state: 1 }));
-    functions.sweep(await add('relays', other, relaying(queue.url, 2)));
+    // Saves waiting for the dead processes' leases.
+    await db.update('leases', { locked_until_utc: secondsFromNow(1) }, { lock_token: not(null) });
+    await db.update('inbox', { locked_until_utc: secondsFromNow(1) }, { state: 1 });
+    functions.sweep(await add('relays', other, relaying(queue.url)));
     functions.sweep(await add('keeps-time', other, handling));
     await until(
       () => db.count('inbox', { state: 2 }),

@@ -1,9 +1,10 @@
-/** A handler that takes a lock, says so, and waits: the test freezes its process meanwhile. */
-import { setTimeout as sleep } from 'node:timers/promises';
+/** A handler that takes a lock, and then freezes its process. */
+import { writeSync } from 'node:fs';
+import { Deadline } from '../../../shared/core/deadline.ts';
 import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
 import { engine, run, writeEffect } from './engine.ts';
 
-export const handler = inboxHandlerFor(engine)<{ n: number }>(
+const handle = inboxHandlerFor(engine)<{ n: number }>(
   { messageType: 'order.placed', maxRetries: 5 },
   async ({ payload, attempt }, { tx }) => {
     const sell = {
@@ -13,7 +14,20 @@ export const handler = inboxHandlerFor(engine)<{ n: number }>(
     await run(tx, sell, [payload.n]);
     await writeEffect(tx, String(payload.n));
     if (attempt > 1) return;
-    console.log('locks taken');
-    await sleep(700);
+    if (engine.name === 'postgres') {
+      const { rows } = await tx.query(
+        "SELECT setting FROM pg_settings WHERE name = 'idle_in_transaction_session_timeout'",
+        [],
+      );
+      writeSync(1, `may idle for ${rows[0]?.['setting']} ms\n`);
+    }
+    writeSync(1, 'locks taken\n');
+    process.kill(process.pid, 'SIGSTOP');
   },
 );
+
+/** It has less time than its host allows, so it can stay frozen past its timeout without being killed. */
+export function handler(event: unknown): Promise<unknown> {
+  const deadline = Deadline.in(Number(process.env['TIMEOUT_MS']));
+  return handle(event, { getRemainingTimeInMillis: () => deadline.remainingMs() });
+}

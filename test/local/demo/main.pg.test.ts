@@ -127,7 +127,8 @@ describe.concurrent('the demo: a bad day loses nothing and does nothing twice', 
   it('tells why a message failed, an exiting handler by its lost leases', { timeout: 120_000 }, async () => {
     const run = await demo(['--orders', '20', '--outage', '1'], sharedServer());
     expect(run.code, `${run.stdout}${run.stderr}`).toBe(0);
-    expect(run.stdout).toMatch(/a cursed vase, after 3 attempts: .*no invoice can be written/);
+    // If the bomb ends the process during the vase's last attempt, the vase gets one more, alone.
+    expect(run.stdout).toMatch(/a cursed vase, after [34] attempts: .*no invoice can be written/);
     expect(run.stdout).toMatch(/a bomb, after \d attempts: .*the lease expired/);
     expect(run.stdout).toContain('✔ Every order has exactly one invoice and one email');
   });
