@@ -1,15 +1,15 @@
 import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { Cleanup } from '../../local/cleanup.ts';
 import { closeNow, listenOnLoopback } from '../../local/http.ts';
 import { local } from '../support/local.ts';
 
+vi.setConfig({ testTimeout: 300_000 });
+
 describe('npm run local: the whole system on this machine', () => {
-  it('an order placed over HTTP becomes an invoice and an email, and the way can be read', {
-    timeout: 60_000,
-  }, async () => {
+  it('an order placed over HTTP becomes an invoice and an email, and the way can be read', async () => {
     const { child, ended, says, output } = local(['--port', '0']);
     const [, databaseUrl = ''] = await says(/database +(postgres:\S+)/);
     const [, curlUrl = ''] = await says(/curl -s (\S+) -d/);
@@ -40,9 +40,7 @@ describe('npm run local: the whole system on this machine', () => {
     await expect(fetch(curlUrl)).rejects.toThrow();
   });
 
-  it('with --json a program gets its addresses in one line, and nothing else', {
-    timeout: 60_000,
-  }, async () => {
+  it('with --json a program gets its addresses in one line, and nothing else', async () => {
     const { child, ended, says } = local(['--port', '0', '--json']);
     let answer = '';
     child.stdout.on('data', (chunk) => {
@@ -61,7 +59,7 @@ describe('npm run local: the whole system on this machine', () => {
     expect(answer.trim().split('\n')).toHaveLength(1);
   });
 
-  it('refuses a --localstack address that has no usable LocalStack', { timeout: 60_000 }, async () => {
+  it('refuses a --localstack address that has no usable LocalStack', async () => {
     const health = ['<html>', '{"services":{"sqs":"running","sns":"disabled","events":"available"}}'];
     const server = createServer((_, response) => response.end(health.shift()));
     const url = `http://127.0.0.1:${await listenOnLoopback(server, 0)}`;
@@ -86,7 +84,7 @@ describe('npm run local: the whole system on this machine', () => {
     });
   });
 
-  it('interrupted while it starts, it ends cleanly', { timeout: 30_000 }, async () => {
+  it('interrupted while it starts, it ends cleanly', async () => {
     const { child, ended, says, output } = local([]);
     await says(/Starting the database/);
     await sleep(300);

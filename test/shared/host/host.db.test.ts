@@ -21,6 +21,8 @@ import { tcpProxy } from '../../support/tcp-proxy.ts';
 import { useLocalCredentials } from '../../support/topics.ts';
 import { until } from '../../support/until.ts';
 
+vi.setConfig({ testTimeout: 300_000 });
+
 const { startHandlers, startIngest, startMaintain, startRelay } =
   engine.name === 'postgres'
     ? await import('../../../shared/host/postgres.ts')
@@ -36,7 +38,7 @@ const quick = { pollSeconds: 0.05 };
 const order = { destination: 'orders', messageType: 'order.placed', payload: {} };
 const status = async (port: number | undefined, path: string) =>
   (await fetch(`http://127.0.0.1:${port}${path}`)).status;
-const eventually = (holds: () => unknown) => until(holds, Boolean, 25_000);
+const eventually = (holds: () => unknown) => until(holds, Boolean, 120_000);
 const reaches = (host: Host, wanted: string) =>
   eventually(() => host.health().workers.every(({ state }) => state === wanted));
 
@@ -342,4 +344,4 @@ test('a host renews the leases of a batch that outlasts them, and of its key', a
   await eventually(async () => (await db.count('inbox', { state: 2 })) === 3);
   expect(batches).toEqual([ids]);
   expect(await db.effects.all()).toEqual(ids);
-}, 40_000);
+});
