@@ -32,7 +32,8 @@ export interface AddResult {
 }
 
 /**
- * What `cancel` returns. `too-late`: the message has fallen due, so it may have been sent or handled. `unknown`: there
+ * What `cancel` returns: `cancelled`, `too-late` or `unknown`.
+ * `too-late`: the message has fallen due, so it may have been sent or handled. `unknown`: there
  * is no such message.
  */
 export type CancelResult = 'cancelled' | 'too-late' | 'unknown';
