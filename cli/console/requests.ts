@@ -42,16 +42,15 @@ export async function answerRequest(request: IncomingMessage, target: Target): P
   }
 }
 
+/** Null if it is too large. It is read to its end even then, or the sender could get a reset instead of our answer. */
 async function bodyOf(request: IncomingMessage): Promise<string | null> {
-  if (Number(request.headers['content-length'] ?? 0) > maxBytes) return null;
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (bytes > maxBytes) return null;
-    chunks.push(chunk);
+    if (bytes <= maxBytes) chunks.push(chunk);
   }
-  return Buffer.concat(chunks).toString();
+  return bytes > maxBytes ? null : Buffer.concat(chunks).toString('utf8');
 }
 
 /** Checks only the command. The target checks the fields. */

@@ -1,4 +1,7 @@
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
 import { pageFiles } from '../../../cli/console/page.ts';
 import type { Sent } from '../../support/console.ts';
@@ -108,6 +111,25 @@ describe('access to the console', () => {
       status: 403,
       body: '',
     });
+  });
+
+  it('answers a body that is larger than the socket can buffer, instead of cutting it off', async () => {
+    const body = 'x'.repeat(32 * 1024 * 1024);
+    const { base, entered } = open.visitor;
+    const { host, hostname, origin, port } = open.console.url;
+    const head = [
+      `POST ${base}requests HTTP/1.1`,
+      `host: ${host}`,
+      `origin: ${origin}`,
+      `cookie: ${entered.headers['set-cookie']?.[0]?.split(';')[0]}`,
+      'content-type: application/json',
+      `content-length: ${body.length}`,
+    ];
+    // This client reads only after it has sent everything.
+    const socket = connect(Number(port), hostname);
+    socket.write(`${head.join('\r\n')}\r\n\r\n${body}`);
+    await once(socket, 'drain');
+    expect(await text(socket)).toMatch(/^HTTP\/1.1 413/);
   });
 
   it('refuses an oversized body, with or without a declared length', async () => {
