@@ -89,7 +89,7 @@ test('a job reaches its handler without the outbox', async () => {
 });
 
 test('the onFailed example announces a refused order', async () => {
-  const { handler } = await block('handle-failures', 2);
+  const { handler } = await block('handle-failures', 3);
   await box.deliver(handler, 'order.placed', { orderId: 'sold-out' }, { attempt: 6 });
   expect(await box.added()).toMatchObject([{ messageType: 'order.refused' }]);
 });

@@ -1,4 +1,4 @@
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { scheduledNote } from '../../../shared/operations/waits.ts';
 import { cli } from '../../support/cli.ts';
 import { engine } from '../../support/engine/engine.ts';
@@ -9,7 +9,10 @@ const db = await engine.createDatabase();
 afterAll(() => db.drop());
 
 const { ask } = operatingOn(db);
-const { poll, retry, job } = await addWaitingJobs(db);
+let ids: Awaited<ReturnType<typeof addWaitingJobs>>;
+beforeAll(async () => {
+  ids = await addWaitingJobs(db);
+});
 const NOT_YET = 'Not yet (wait 1 of 120): the video is rendering';
 
 async function printed(line: string): Promise<string> {
@@ -40,16 +43,17 @@ test('list says why each message waits', async () => {
 });
 
 test.each([
-  ['scheduled by a delay', job, null],
-  ['waiting, because its handler threw NotYet', poll, null],
-  ['waiting for its next attempt', retry, { kind: 'retrying' }],
-])('show and trace say "%s"', async (situation, id, obstacle) => {
+  ['scheduled by a delay', 'job', null],
+  ['waiting, because its handler threw NotYet', 'poll', null],
+  ['waiting for its next attempt', 'retry', { kind: 'retrying' }],
+] as const)('show and trace say "%s"', async (situation, kind, obstacle) => {
+  const id = ids[kind];
   expect((await ask({ command: 'show', id })).messages).toMatchObject([{ situation }]);
   expect((await ask({ command: 'trace', id })).messages).toMatchObject([{ situation, obstacle }]);
 });
 
 test('trace prints the count and the reason of a wait', async () => {
-  expect(await printed(`trace ${poll}`)).toContain(NOT_YET);
+  expect(await printed(`trace ${ids.poll}`)).toContain(NOT_YET);
 });
 
 test('doctor does not take many waits for one failure', async () => {
