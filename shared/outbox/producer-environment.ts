@@ -17,7 +17,7 @@ import { planHintLevels, type TableNames, type TableOptions } from '../core/tabl
 import type { Logger } from '../core/telemetry.ts';
 import { type DestinationTable, formats } from '../message/limits.ts';
 import { invocationTraceparent } from '../publish/traceparent.ts';
-import { queueWaker } from '../publish/wake.ts';
+import { queueWaker, warnOfNothingToWake } from '../publish/wake.ts';
 import type { ProducerOptions } from './producer.ts';
 
 /** Lists every destination with its transport and limits. */
@@ -44,7 +44,7 @@ export function producerFromEnvironment(
   const text = env[LIMITS_VARIABLE]?.trim() || '{}';
   if (cached?.text !== text) cached = { text, table: readInput(LIMITS_VARIABLE, limitsTable, text) };
   return {
-    ...(waker && { wake: () => waker.wake() }),
+    wake: async () => (waker ? await waker.wake() : warnOfNothingToWake()),
     destinations: cached.table,
     traceparent: () => invocationTraceparent(env),
   };

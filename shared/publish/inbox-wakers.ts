@@ -40,6 +40,8 @@ export function wakeQueuesFromEnvironment(environment: Environment = process.env
 
 /** The handlers' wakers. Types that share a function share a waker. */
 export interface InboxWakers {
+  /** True if no wake queue is set. */
+  readonly empty: boolean;
   get(messageType: string): Waker | undefined;
   wakeAll(): Promise<void>;
 }
@@ -62,6 +64,7 @@ export function inboxWakers(settings: WakeQueues, logger?: Logger): InboxWakers 
   // Ingest asks for every record, so the answers are cached. Each new one costs a hash.
   let known = new Map<string, Waker | undefined>(listed);
   return {
+    empty: byUrl.size === 0,
     get(type) {
       if (!known.has(type)) {
         // A sender can make up any number of type names, so the cache starts again before it fills the memory.

@@ -1,4 +1,5 @@
 import type { Logger } from '../core/telemetry.ts';
+import { warnOnce } from '../core/warn.ts';
 import type { Endpoint } from './wake-waiter.ts';
 import { createSharedWaker, type SendWake, type SharedWaker, type Waker } from './waker.ts';
 
@@ -34,6 +35,14 @@ export function replaceWaker(url: string, waker: Waker | undefined): void {
 export async function loadWakeClient(endpoint: string | undefined): Promise<void> {
   const { sharedSqsClient } = await import('./sqs.ts');
   sharedSqsClient(endpoint);
+}
+
+/** For a `wake()` that has neither a queue nor a function to call. Whoever set the variable expects it to wake a host. */
+export function warnOfNothingToWake(): void {
+  if (process.env['RELAYBOX_NOTIFY']?.trim() !== 'true') return;
+  warnOnce(
+    'RELAYBOX_NOTIFY is set, but wake() has no database connection, so messages wait for the next poll. On PostgreSQL, give the outbox or inbox a `wake` option that runs pg_notify. See docs/guides/run-outside-lambda.md#waking-hosts.',
+  );
 }
 
 function keyOf(url: string, endpoint?: string): string {

@@ -77,7 +77,7 @@ interface Sent {
 }
 
 /** A token bucket. Returns the function that spends one wake, or says that none is left. */
-function createCredit(windowMs: number): () => boolean {
+export function createCredit(windowMs: number): () => boolean {
   let [credit, countedAt] = [BURST, instant()];
   return () => {
     credit = Math.min(BURST, credit + (EARNED_PER_WINDOW * since(countedAt)) / windowMs);

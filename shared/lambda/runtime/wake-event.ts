@@ -31,7 +31,7 @@ export interface WorkReport {
 }
 
 /** A wait this long cannot become a busy loop. */
-const CALM_SECONDS = 5;
+export const CALM_SECONDS = 5;
 
 /** Success for Lambda's SQS trigger, with or without partial batch responses. */
 export interface Acknowledged {

@@ -1,0 +1,86 @@
+import { Deadline } from '../../core/deadline.ts';
+import { addressOf, type WakesDuringRun } from '../../publish/host-waker.ts';
+import type { Settings } from '../settings/environment.ts';
+import type { Connector } from './engine.ts';
+import { CALM_SECONDS, type WorkReport } from './wake-event.ts';
+
+/** The delay of the first wake that follows a run without progress. It doubles with each further one. */
+const FIRST_DELAY_SECONDS = 0.02;
+
+/** The wakes of one worker of a host. They take the place of a function's wake queue. */
+export class HostWakes implements WakesDuringRun {
+  /** By what is listened for. One worker can run several functions. */
+  readonly #listening = new Map<object, () => Promise<void>>();
+  readonly #subscribers = new Set<(messageType?: string) => void>();
+  /** When the worker's next run is wanted. */
+  #next: Deadline | undefined;
+  #wakeHops = 0;
+
+  /**
+   * A function calls this before it looks for work, because only it knows its database and its types. The relay has no
+   * types. Returns undefined if the worker only polls.
+   */
+  listenFor(
+    engine: Connector<unknown>,
+    served: { readonly settings: Settings; readonly types?: readonly { readonly messageType: string }[] },
+  ): this | undefined {
+    const { settings, types } = served;
+    if (!settings.notify || !engine.listen) return undefined;
+    if (this.#listening.has(served)) return this;
+    const box = addressOf(settings.tables, types ? 'inbox' : 'outbox');
+    const own = new Map(
+      types?.map(({ messageType: type }) => [addressOf(settings.tables, 'inbox', type), type]),
+    );
+    const stop = engine.listen(settings.database, (address = box) => {
+      if (address === box || own.has(address)) this.#wake(own.get(address));
+    });
+    this.#listening.set(served, stop);
+    return this;
+  }
+
+  subscribe(onWake: (messageType?: string) => void): () => void {
+    this.#subscribers.add(onWake);
+    return () => void this.#subscribers.delete(onWake);
+  }
+
+  /** Call it before each run, which answers all wakes so far. */
+  clear(): void {
+    this.#next = undefined;
+  }
+
+  /** Wakes the next run when its work is due. A message can be due and locked, so a chain without progress slows down. */
+  wakeNext({ progress, workLeft, nextDueSeconds }: WorkReport): void {
+    const due = workLeft ? 0 : (nextDueSeconds ?? Number.POSITIVE_INFINITY);
+    const least = progress ? 0 : Math.min(FIRST_DELAY_SECONDS * 2 ** this.#wakeHops, CALM_SECONDS);
+    this.#wakeHops = due < least ? this.#wakeHops + 1 : 0;
+    this.#next = Deadline.in(Math.min(Math.max(due, least) * 1000, this.#msToNext()));
+  }
+
+  /** Resolves at the next wake, at the poll or at the stop. */
+  async rest(poll: Deadline, stop: AbortSignal): Promise<void> {
+    if (stop.aborted) return;
+    const { promise, resolve } = Promise.withResolvers<unknown>();
+    const timer = setTimeout(resolve, Math.max(0, Math.min(poll.remainingMs(), this.#msToNext())));
+    const unsubscribe = this.subscribe(resolve);
+    stop.addEventListener('abort', resolve);
+    await promise;
+    stop.removeEventListener('abort', resolve);
+    unsubscribe();
+    clearTimeout(timer);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#listening.values()].map((stop) => stop()));
+  }
+
+  /** A run that is under way may be too near its end to answer, so another one follows it. */
+  #wake(messageType: string | undefined): void {
+    this.#next = Deadline.in(0);
+    this.#wakeHops = 0;
+    for (const onWake of this.#subscribers) onWake(messageType);
+  }
+
+  #msToNext(): number {
+    return this.#next?.remainingMs() ?? Number.POSITIVE_INFINITY;
+  }
+}
