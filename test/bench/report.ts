@@ -13,6 +13,7 @@ const tables = {
   types: 'Round trips',
   handling: 'Messages a second',
   publishing: 'Messages a second',
+  producing: 'Transactions a second',
   costs: 'Measured',
 } as const;
 
@@ -74,6 +75,14 @@ export interface BurstResult {
 
 export type BurstRow = Burst & BurstResult;
 
+/** The time from a commit until a host delivers its message. */
+export interface Latency {
+  readonly name: string;
+  readonly network: string;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+}
+
 export interface Report {
   /** The size of the run, the machine and the versions. */
   readonly setup: string;
@@ -81,6 +90,7 @@ export interface Report {
   readonly figures: readonly Figure[];
   readonly burdens: readonly Burden[];
   readonly bursts: readonly BurstRow[];
+  readonly latencies: readonly Latency[];
   /** Undefined unless the everyday scenario ran. */
   readonly counts: Counts | undefined;
   /** The scenarios that threw. */
@@ -112,6 +122,7 @@ export async function writeDocs(report: Report): Promise<void> {
   });
   await fill(MANUAL, {
     setup: [setup],
+    latency: latencyTable(report.latencies),
     trips: figureTable('Round trips for each message', trips),
     rates: figureTable(
       tables.handling,
@@ -165,6 +176,13 @@ function headline(figures: readonly Figure[]): string {
     `With a backlog, one handler instance processes ${single} messages a second, or ${batches} in batches, ` +
     `on ${availableParallelism()} cores and a simulated network ([method and all figures](${MANUAL})).`
   );
+}
+
+function latencyTable(latencies: readonly Latency[]): string[] {
+  const rows = latencies.map(
+    ({ name, network, p50Ms, p99Ms }) => `| ${name} | ${network} | ${shown(p50Ms, 2)} | ${shown(p99Ms, 2)} |`,
+  );
+  return ['| From the commit | Network | p50, ms | p99, ms |', '|---|---|--:|--:|', ...rows];
 }
 
 function figureTable(heading: string, figures: readonly Figure[]): string[] {

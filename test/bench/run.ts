@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import type { Counts } from '../../scripts/cost/counts.ts';
-import { type Burden, type BurstRow, type Figure, type Goal, shown } from './report.ts';
-import { type Bench, median, type Network, type Scenario } from './scenario.ts';
+import { type Burden, type BurstRow, type Figure, type Goal, type Latency, shown } from './report.ts';
+import { type Bench, median, type Network, p99, type Scenario } from './scenario.ts';
 import type { BenchServer } from './server.ts';
 
 /** One run of the benchmark. It collects the results of its scenarios, and prints progress to stderr. */
@@ -10,6 +10,7 @@ export class Run implements Bench {
   readonly figures: Figure[] = [];
   readonly burdens: Burden[] = [];
   readonly bursts: BurstRow[] = [];
+  readonly latencies: Latency[] = [];
   readonly failed: string[] = [];
   counts: Counts | undefined;
   readonly network: Network;
@@ -95,6 +96,12 @@ export class Run implements Bench {
     say(
       `  ${row.instances} instances: ${shown(row.seconds)} s, with a floor of ${shown(row.floorSeconds)} s`,
     );
+  };
+
+  latency: Bench['latency'] = (name, network, samplesMs) => {
+    const [p50Ms, p99Ms] = [median(samplesMs), p99(samplesMs)];
+    this.latencies.push({ name, network, p50Ms, p99Ms });
+    say(`  ${name} (network: ${network}): p50 ${shown(p50Ms)} ms, p99 ${shown(p99Ms)} ms`);
   };
 
   goal: Bench['goal'] = (name, value, is, goal) => {

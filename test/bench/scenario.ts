@@ -38,6 +38,8 @@ export interface Bench {
   burden(row: Burden): void;
   /** Adds a row to the table of bursts. */
   burst(row: BurstRow): void;
+  /** Adds a row to the table of latencies on hosts, with the median and the 99th percentile of its samples. */
+  latency(name: string, network: string, samplesMs: readonly number[]): void;
   /** Records a goal, which fails the run if it is missed. */
   goal(name: string, value: number, is: 'at least' | 'at most', goal: number): void;
 }
@@ -76,6 +78,11 @@ export function median(samples: readonly number[]): number {
   const sorted = samples.toSorted((a, b) => a - b);
   const middle = (sorted.length - 1) / 2;
   return ((sorted[Math.floor(middle)] ?? Number.NaN) + (sorted[Math.ceil(middle)] ?? Number.NaN)) / 2;
+}
+
+/** The smallest sample that 99% of the samples do not exceed. */
+export function p99(samples: readonly number[]): number {
+  return samples.toSorted((a, b) => a - b)[Math.ceil(samples.length * 0.99) - 1] ?? Number.NaN;
 }
 
 /** The median of the round-by-round ratios, so that one bad round does not decide. */

@@ -3,13 +3,7 @@ import { Logger, run, runMigrations, type WorkerEvents } from 'graphile-worker';
 import { PgBoss } from 'pg-boss';
 import { type Bench, payload, poolFor } from '../scenario.ts';
 import { BATCH, type Drainer, loops } from './backlog.ts';
-
-export const NO_BACKGROUND_WORK = {
-  supervise: false,
-  schedule: false,
-  registerInstance: false,
-  openTelemetry: { enabled: false },
-};
+import { NO_BACKGROUND_WORK } from './pg-boss-options.ts';
 
 /** pg-boss with all its background work off. It keeps its connections between rounds, as Relaybox does. */
 export async function startPgBoss(bench: Bench, connectionString: string, max: number): Promise<PgBoss> {

@@ -2,7 +2,7 @@ import pg from 'pg';
 import { PgBoss } from 'pg-boss';
 import { logPosition, payload, upTo } from '../scenario.ts';
 import { checkEffects, createEffects, type Numbered, statementPerMessage } from './effects.ts';
-import { NO_BACKGROUND_WORK } from './peers.ts';
+import { NO_BACKGROUND_WORK } from './pg-boss-options.ts';
 
 /**
  * pg-boss does what `inbox.add` and its handler do: a job is sent in the order's transaction, fetched, and completed in

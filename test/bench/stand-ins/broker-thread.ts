@@ -5,13 +5,14 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
+import { type Arrival, machineMs } from '../arrival.ts';
 
 interface SqsEntry {
   readonly Id?: string;
   readonly MessageBody: string;
 }
 
-const { answerMs } = workerData as { answerMs: number };
+const { answerMs, reports } = workerData as { answerMs: number; reports: boolean };
 
 const accepted = ({ Id, MessageBody }: SqsEntry) => ({
   Id,
@@ -25,8 +26,15 @@ function answer(call: SqsEntry & { QueueUrl?: string; Entries?: SqsEntry[] }): o
   return Entries ? { Successful: Entries.map(accepted) } : accepted(call);
 }
 
+function report(call: SqsEntry & { Entries?: SqsEntry[] }): void {
+  const atMs = machineMs();
+  for (const { MessageBody } of call.Entries ?? [call])
+    parentPort?.postMessage({ n: JSON.parse(MessageBody).n, atMs } satisfies Arrival);
+}
+
 const server = createServer(async (request, response) => {
   const call = (await json(request)) as SqsEntry;
+  if (reports) report(call);
   if (answerMs > 0) await sleep(answerMs);
   response.end(JSON.stringify(answer(call)));
 });
