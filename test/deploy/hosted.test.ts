@@ -7,7 +7,9 @@ import { connect } from '../../shared/engines/postgres/driver/connections.ts';
 import { postgresNames } from '../../shared/engines/postgres/names.ts';
 import { MigrationLock } from '../../shared/engines/postgres/schema/lock.ts';
 import { migrate } from '../../shared/engines/postgres/schema/migrate.ts';
+import { startHandlers } from '../../shared/host/postgres.ts';
 import { migrateFor } from '../../shared/lambda/functions/migrate.ts';
+import { inboxHandler, withTransaction } from '../../shared/lambda/postgres/index.ts';
 import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
 import { readSettings, type Settings } from '../../shared/lambda/settings/environment.ts';
 import { lambdaContext, sqsEvent } from '../../shared/testing/events.ts';
@@ -15,6 +17,8 @@ import { createDatabase, type TestDatabase } from '../support/database.ts';
 import { adminEngine } from '../support/engine/lambda.ts';
 import { everyFunction, order } from '../support/engine/tour.ts';
 import { serveSecrets } from '../support/secrets-manager.ts';
+import { until } from '../support/until.ts';
+import { watchWarnings } from '../support/warnings.ts';
 import { startPgBouncer } from './pgbouncer.ts';
 
 const pooler = await startPgBouncer(inject('postgresUrl'));
@@ -150,4 +154,32 @@ test('only the migration uses the direct address', async () => {
   const direct = { migrationHostname: '127.0.0.1', migrationPort: Number(new URL(db.url).port), tls: false };
   expect((await migrateFunction(direct)({})).applied).not.toEqual([]);
   expect(deployed('relay', direct).database).toMatchObject({ host: 'localhost', port: pooler.port });
+});
+
+test('with RELAYBOX_NOTIFY, a host behind the pooler warns once and polls, and a producer there still notifies', async () => {
+  await migrate(db.pool, postgresNames());
+  const warnings = watchWarnings();
+  const aboutNotify = () => warnings().filter((warning) => warning.includes('RELAYBOX_NOTIFY'));
+  // Without `proxy`, the host has to find the pooler out by itself.
+  const settings = { ...deployed('migrate', { proxy: false }), notify: true };
+  const [handled, heard]: [string[], unknown[]] = [[], []];
+  const handlers = ['a', 'b'].map((messageType) =>
+    inboxHandler({ messageType, settings }, ({ id }) => void handled.push(id)),
+  );
+  const host = await startHandlers({ handlers, pollSeconds: 0.1, stopOnSignals: false });
+  const direct = await db.pool.connect();
+  try {
+    await direct.on('notification', ({ payload }) => heard.push(payload)).query('LISTEN relaybox');
+    await until(aboutNotify, (found) => found.length > 0);
+    await withTransaction(
+      ({ inbox }) => inbox.add({ source: 'app', id: '1', messageType: 'a', payload: {} }),
+      { settings },
+    );
+    await until(() => handled.length && heard.length, Boolean);
+    expect(aboutNotify()).toEqual([expect.stringContaining('It polls instead')]);
+    expect(new Set(await inEachSession('EXISTS (SELECT pg_listening_channels())'))).toEqual(new Set([false]));
+  } finally {
+    direct.release(true);
+    await host.stop();
+  }
 });

@@ -1,0 +1,40 @@
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
+import { listen } from '../../../../../shared/engines/postgres/wakes/listen.ts';
+import { notify } from '../../../../../shared/engines/postgres/wakes/notify.ts';
+import { createDatabase } from '../../../../support/database.ts';
+import { recorder } from '../../../../support/recorder.ts';
+import { tcpProxy } from '../../../../support/tcp-proxy.ts';
+
+const db = await createDatabase();
+afterAll(() => db.drop());
+
+async function listening() {
+  const proxy = await tcpProxy(db.url);
+  const { logger, lines } = recorder();
+  const onWake = vi.fn();
+  const stop = listen({ url: proxy.url }, onWake, logger);
+  onTestFinished(() => stop().then(proxy.close));
+  await expect.poll(() => onWake).toHaveBeenCalledWith(undefined);
+  onWake.mockClear();
+  return { proxy, lines, onWake, stop };
+}
+
+test('a listener notices a silent server, connects again, and wakes every worker', async () => {
+  const { proxy, lines, onWake } = await listening();
+  proxy.silence();
+  await expect.poll(() => onWake, { timeout: 50_000 }).toHaveBeenCalledWith(undefined);
+  expect(lines.slice(-2)).toEqual([
+    expect.stringContaining('cannot listen'),
+    expect.stringContaining('listens for wakes again'),
+  ]);
+  await notify(db.pool, ['public/outbox']);
+  await expect.poll(() => onWake).toHaveBeenCalledWith('public/outbox');
+});
+
+test('a stop leaves no connection to a silent server', async () => {
+  const { proxy, stop } = await listening();
+  proxy.silence();
+  await stop();
+  const open = "SELECT FROM pg_stat_activity WHERE datname = $1 AND application_name = 'relaybox listener'";
+  await expect.poll(async () => (await db.pool.query(open, [db.name])).rowCount).toBe(0);
+});
