@@ -9,7 +9,7 @@ const AT_ONCE = 16;
 
 /** What `RELAYBOX_NOTIFY` costs busy producers. There is no network, whose waits would hide that cost. */
 export const scenario: Scenario = async (bench) => {
-  const { on, off } = await bench.compare(11, {
+  const { on, off } = await bench.compare(9, {
     on: await producers(bench, true),
     off: await producers(bench, false),
   });
@@ -39,7 +39,7 @@ async function producers(bench: Bench, notify: boolean): Promise<() => Promise<n
       { settings },
     );
 
-  const count = bench.size(1_500);
+  const count = bench.size(1_000);
   async function measure(): Promise<number> {
     wakes = 0;
     const rate = await perSecond(count, () => inParallel(upTo(count), AT_ONCE, placeOrder));
