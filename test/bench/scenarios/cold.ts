@@ -1,40 +1,44 @@
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { bundleHandler } from '../../../infra/constructs/handler-code.ts';
-import { poolFor, ratio, type Scenario } from '../scenario.ts';
+import { closeConnections, withTransaction } from '../../../shared/lambda/postgres/index.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
+import { type ColdStart, coldStart } from '../contenders/cold-start.ts';
+import { checkEffects, createEffects } from '../contenders/effects.ts';
+import { messageType } from '../contenders/handlers.ts';
+import { startPgBoss } from '../contenders/peers.ts';
+import { type Bench, payload, poolFor, ratio, type Scenario } from '../scenario.ts';
 import { startSecured } from '../stand-ins/secured.ts';
 
-/** As on Lambda, init ends when the import does. Work that is still pending then counts for the invocation. */
-const COLD_START = `const cpuMs = () => (process.cpuUsage().user + process.cpuUsage().system) / 1000;
-  const started = cpuMs();
-  const { handler } = await import('./index.mjs');
-  const imported = cpuMs();
-  await handler({ orderId: '1' });
-  console.log(JSON.stringify({ init: imported - started, invocation: cpuMs() - imported }));
-  process.exit();`;
+const WAKE = { Records: [{ messageId: '1', eventSource: 'aws:sqs', body: '{}' }] };
 
-/** The CPU time of a producer's cold start, with TLS and a secret, against the same calls made with bare clients. */
+/** The CPU time of cold starts, with TLS and a secret. */
 export const scenario: Scenario = async (bench) => {
+  await producers(bench);
+  await handlers(bench);
+};
+
+async function deployment(bench: Bench) {
   const folder = await mkdtemp(join(tmpdir(), 'relaybox-bench-'));
   bench.defer(() => rm(folder, { recursive: true }));
   const url = await bench.database();
-  await poolFor(bench, url).query('CREATE TABLE orders (id text)');
-  const { environment: env, messages } = await startSecured(bench, url, folder);
+  return { folder, url, admin: poolFor(bench, url), ...(await startSecured(bench, url, folder)) };
+}
+
+/** A producer, against the same calls made with bare clients. */
+async function producers(bench: Bench): Promise<void> {
+  const { folder, admin, environment, messages } = await deployment(bench);
+  await admin.query('CREATE TABLE orders (id text)');
 
   function contender(program: string) {
-    const cwd = join(folder, program);
-    bundleHandler(join(import.meta.dirname, `../programs/${program}.ts`), cwd);
+    const start = coldStart(program, folder);
     const inits: number[] = [];
     async function invoke(): Promise<number> {
       const before = messages();
-      const flags = ['--input-type=module', '-e', COLD_START];
-      const { stdout } = await promisify(execFile)(process.execPath, flags, { cwd, env });
+      const { init, invocation } = await start({ orderId: '1' }, environment);
       assert.equal(messages(), before + 1);
-      const { init, invocation } = JSON.parse(stdout.trim().split('\n').at(-1) ?? '');
       inits.push(init);
       return invocation;
     }
@@ -55,4 +59,40 @@ export const scenario: Scenario = async (bench) => {
   );
   const name = "CPU of a cold producer's first invocation, against bare clients";
   bench.goal(name, ratio(first.producer, first.clients), 'at most', 1.4);
-};
+}
+
+/** A handler that is woken for one message, against pg-boss with one job. */
+async function handlers(bench: Bench): Promise<void> {
+  const { folder, url, admin, environment } = await deployment(bench);
+  await createEffects(admin);
+  const boss = await startPgBoss(bench, url, 1);
+  await boss.createQueue('orders');
+  const settings = readSettings({ RELAYBOX_DATABASE_URL: url });
+  bench.defer(closeConnections);
+
+  const message = { source: 'shop', messageType, payload: { ...payload, n: 0 } };
+  const addMessage = () =>
+    withTransaction(({ inbox }) => inbox.add({ ...message, id: randomUUID() }), { settings });
+  const addJob = () => boss.send('orders', message.payload);
+  const wakeQueues = JSON.stringify({ [messageType]: environment.RELAYBOX_WAKE_QUEUE_URL });
+  const plain = { ...environment, RELAYBOX_INBOX_WAKE_QUEUE_URLS: wakeQueues };
+  const mapped = { ...plain, NODE_OPTIONS: '--enable-source-maps' };
+
+  const contender = (add: () => Promise<unknown>, start: ColdStart, env: NodeJS.ProcessEnv) => async () => {
+    await add();
+    const { init, invocation } = await start(WAKE, env);
+    await checkEffects(admin, [0]);
+    return init + invocation;
+  };
+  const [ours, theirs] = [coldStart('cold-handler', folder), coldStart('cold-pg-boss', folder)];
+  const times = await bench.compare(11, {
+    "CPU of a cold handler's init and first message, with TLS and a secret": contender(
+      addMessage,
+      ours,
+      mapped,
+    ),
+    'The same without source maps': contender(addMessage, ours, plain),
+    'The same with pg-boss, without source maps': contender(addJob, theirs, plain),
+  });
+  bench.record('costs', times, 'ms');
+}
