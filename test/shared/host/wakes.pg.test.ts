@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
+import pg from 'pg';
 import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { postgresInbox, postgresOutbox } from '../../../shared/engines/postgres/index.ts';
 import * as own from '../../../shared/host/own.ts';
@@ -12,6 +13,7 @@ import {
   inboxHandler,
   withTransaction,
 } from '../../../shared/lambda/postgres/index.ts';
+import { HostWakes } from '../../../shared/lambda/runtime/host-wakes.ts';
 import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import type { Publisher } from '../../../shared/publish/publisher.ts';
 import { MemoryOutboxStore } from '../../../shared/store-suite/memory/outbox-store.ts';
@@ -237,6 +239,24 @@ test('a wake costs one round trip after the commit, also in a pool of one, and n
   expect(await afterCommit('true', true)).toEqual(['COMMIT', 'pg_notify']);
   expect(await afterCommit('true', false)).toEqual(['COMMIT']);
   expect(await afterCommit('', true)).toEqual(['COMMIT']);
+});
+
+test('a woken handler finds a message that is like the last one with one statement', async () => {
+  const handler = handlerOf('job');
+  const context = { hostWakes: new HostWakes() };
+  onTestFinished(() => context.hostWakes.close());
+  const query = vi.spyOn(pg.Client.prototype, 'query');
+  const looks: number[] = [];
+  for (let n = 0; n < 3; n++) {
+    await addJobInSilence();
+    query.mockClear();
+    await handler({}, context);
+    const texts = query.mock.calls
+      .map(([{ text }]) => text)
+      .filter((text) => /^\s*(WITH ready|BEGIN ISOLATION)/.test(text));
+    looks.push(texts.findIndex((text) => text.startsWith('BEGIN')));
+  }
+  expect(looks.slice(1)).toEqual([1, 1]);
 });
 
 test('a wake() that can wake nothing warns once, and only with the variable', async () => {
