@@ -21,6 +21,7 @@ function start(
   const env = {
     PATH: process.env['PATH'],
     HOME: home,
+    NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
     ...KEYS,
     AWS_ENDPOINT_URL: account.endpoint,
     AWS_REGION: 'eu-west-1',

@@ -7,7 +7,7 @@ import type { Access, Fields } from './aws.ts';
 import { interruption } from './interruption.ts';
 
 /** The caller's variables that a program may see. None of them names an account or a host. */
-const INHERITED = ['TMPDIR', 'AWS_CA_BUNDLE', 'NODE_EXTRA_CA_CERTS', 'CDK_VALIDATION'];
+const INHERITED = ['TMPDIR', 'AWS_CA_BUNDLE', 'NODE_EXTRA_CA_CERTS', 'CDK_VALIDATION', 'NODE_COMPILE_CACHE'];
 
 export interface Finished {
   /** Null if it was killed. */

@@ -162,6 +162,8 @@ describe('npx cdk synth', () => {
     const env = {
       PATH: `${join(process.cwd(), 'node_modules/.bin')}:${process.env['PATH']}`,
       HOME: folder,
+      NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
+      CDK_DISABLE_CLI_TELEMETRY: 'true',
       CDK_VALIDATION: 'false',
       AWS_EC2_METADATA_DISABLED: 'true',
       // This path does not exist, so any use of Docker fails.

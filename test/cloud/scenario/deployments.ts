@@ -5,6 +5,9 @@ import type { Trial } from '../trial.ts';
 
 export const CHANGE = { afterSuccess: 'delete' };
 
+/** The app without its build. The first deploy makes the bundles, and the second shows that a new build equals them. */
+const BUILT_APP = 'node infra/app.ts';
+
 export async function bootstrap({ aws, deployment }: Trial): Promise<undefined> {
   const account = field(await aws.query('sts', 'GetCallerIdentity'), 'Account');
   succeeded(await deployment.bootstrap(`aws://${account}/${aws.access.region}`));
@@ -27,7 +30,7 @@ export async function unchanged({ deployment }: Trial): Promise<undefined> {
 }
 
 export async function changed({ deployment }: Trial): Promise<undefined> {
-  const output = succeeded(await deployment.deploy(CHANGE));
+  const output = succeeded(await deployment.deploy(CHANGE, BUILT_APP));
   must(/UPDATE_COMPLETE/.test(output), output);
 }
 
@@ -44,7 +47,7 @@ export async function blocked(trial: Trial): Promise<string> {
 }
 
 async function rollsBack({ deployment, stack }: Trial, changes: Fields, cause: string): Promise<string> {
-  const { code, output } = await deployment.deploy(changes);
+  const { code, output } = await deployment.deploy(changes, BUILT_APP);
   must(code !== 0, `The deploy went through:\n${output}`);
   must(/_FAILED.*Trigger/.test(output) && /ROLLBACK/.test(output), output);
   const status = await stack.status();
