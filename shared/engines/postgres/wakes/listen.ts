@@ -7,6 +7,7 @@ import type { OnWake } from '../../../publish/host-waker.ts';
 import type { ConnectionSettings } from '../../common/connection-settings.ts';
 import { borrow, type Connection } from '../driver/connection.ts';
 import { connect, type PostgresDatabase } from '../driver/connections.ts';
+import { onNoRoom } from '../driver/pool.ts';
 import { run } from '../driver/query.ts';
 import { CHANNEL } from './notify.ts';
 
@@ -16,9 +17,11 @@ const PING_EVERY_MS = 10_000;
 const ANSWER_MS = 5_000;
 /** The least time from one attempt to connect to the next. */
 const RECONNECT_MS = 2_000;
+/** Longer than a failing worker's backoff, so that the worker gets the connection that the listener has given up. */
+const STEP_ASIDE_MS = 60_000;
 
 const POOLED =
-  'RELAYBOX_NOTIFY is set, but this host connects through a pooler or a proxy, where it cannot listen. It polls instead. To have it woken, connect it directly to the database.';
+  'RELAYBOX_NOTIFY is set, but this host connects through a pooler or a proxy, where it cannot listen. It polls instead. To have it woken, connect it directly to the database, without pgbouncer=true or "proxy": true.';
 
 /** One for each database, however many workers and schemas this process serves. */
 const listeners = new Map<string, Listener>();
@@ -44,12 +47,15 @@ class Listener {
   readonly #logger: Logger;
   readonly #stopping = new AbortController();
   readonly #ended: Promise<void>;
+  #connection: Connection | undefined;
+  #nextAttempt = Deadline.in(0);
   #failing = false;
 
   constructor(settings: ConnectionSettings, logger: Logger) {
     this.#database = connect(settings, { max: 1, applicationName: 'relaybox listener' });
     this.#logger = logger;
-    this.#ended = this.#loop();
+    onNoRoom.add(this.#stepAside);
+    this.#ended = this.#loop().finally(() => onNoRoom.delete(this.#stepAside));
   }
 
   async stop(): Promise<void> {
@@ -60,21 +66,34 @@ class Listener {
   async #loop(): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      const nextAttempt = Deadline.in(RECONNECT_MS);
-      let connection: Connection | undefined;
-      try {
-        connection = await borrow(this.#database);
-        // A pooler would lend the listening session to others, and RDS Proxy would pin it.
-        if (!connection.direct) return warnOnce(POOLED);
-        await this.#listenOn(connection);
-      } catch (error) {
-        if (!signal.aborted) this.#noteFailure(error);
-      } finally {
-        connection?.release(true);
-      }
-      await elapses(Math.max(0, nextAttempt.remainingMs()), signal);
+      const waitMs = this.#nextAttempt.remainingMs();
+      if (waitMs > 0) await elapses(waitMs, signal);
+      else if ((await this.#attempt()) === 'pooled') return warnOnce(POOLED);
     }
   }
+
+  async #attempt(): Promise<'pooled' | 'ended'> {
+    this.#nextAttempt = Deadline.in(RECONNECT_MS);
+    try {
+      this.#connection = await borrow(this.#database);
+      // A pooler would lend the listening session to others, and RDS Proxy would pin it.
+      if (!this.#connection.direct) return 'pooled';
+      await this.#listenOn(this.#connection);
+    } catch (error) {
+      if (!this.#stopping.signal.aborted) this.#noteFailure(errorText(error));
+    } finally {
+      this.#connection?.release(true);
+      this.#connection = undefined;
+    }
+    return 'ended';
+  }
+
+  /** Wakes are only hints, so they must never cost a worker its only connection. */
+  readonly #stepAside = (): void => {
+    this.#nextAttempt = Deadline.in(STEP_ASIDE_MS);
+    this.#noteFailure('The server or the login has reached its limit of connections');
+    this.#connection?.cut();
+  };
 
   /** Returns at the stop, or when the connection closes. Rejects if the server refuses or is silent. */
   async #listenOn(connection: Connection): Promise<void> {
@@ -93,11 +112,9 @@ class Listener {
     for (const onWake of this.workers) onWake(address);
   }
 
-  #noteFailure(error: unknown): void {
+  #noteFailure(reason: string): void {
     if (!this.#failing)
-      this.#logger.warn('The host cannot listen for wakes. It polls, and keeps trying', {
-        reason: errorText(error),
-      });
+      this.#logger.warn('The host cannot listen for wakes. It polls, and keeps trying', { reason });
     this.#failing = true;
   }
 }

@@ -1,15 +1,16 @@
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
+import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import { listen } from '../../../../../shared/engines/postgres/wakes/listen.ts';
 import { notify } from '../../../../../shared/engines/postgres/wakes/notify.ts';
-import { createDatabase } from '../../../../support/database.ts';
+import { createDatabase, urlAs } from '../../../../support/database.ts';
 import { recorder } from '../../../../support/recorder.ts';
 import { tcpProxy } from '../../../../support/tcp-proxy.ts';
 
 const db = await createDatabase();
 afterAll(() => db.drop());
 
-async function listening() {
-  const proxy = await tcpProxy(db.url);
+async function listening(url = db.url) {
+  const proxy = await tcpProxy(url);
   const { logger, lines } = recorder();
   const onWake = vi.fn();
   const stop = listen({ url: proxy.url }, onWake, logger);
@@ -37,4 +38,15 @@ test('a stop leaves no connection to a silent server', async () => {
   await stop();
   const open = "SELECT FROM pg_stat_activity WHERE datname = $1 AND application_name = 'relaybox listener'";
   await expect.poll(async () => (await db.pool.query(open, [db.name])).rowCount).toBe(0);
+});
+
+test('a listener gives its connection up if a pool can get none', async () => {
+  await db.pool.query(`CREATE ROLE ${db.name} LOGIN PASSWORD 'secret' CONNECTION LIMIT 1`);
+  onTestFinished(async () => void (await db.pool.query(`DROP ROLE ${db.name}`)));
+  const url = urlAs(db.url, db.name, 'secret');
+  const { lines } = await listening(url);
+  const worker = connect({ url });
+  onTestFinished(() => worker.end());
+  await expect.poll(() => worker.query('SELECT')).toMatchObject({ rowCount: 1 });
+  expect(lines).toContainEqual(expect.stringContaining('limit of connections'));
 });
