@@ -13,6 +13,8 @@ import { createCredit } from './waker.ts';
 
 /** The delay of a trailing wake. Each send takes a lock that the whole server shares, so busy producers must send few. */
 const TRAILING_MS = 20;
+/** The delay after a failed send. It leaves the pool to the application. */
+const FAILING_MS = 1_000;
 /** How long a closing pool waits for its last wakes. */
 const LAST_WAKES_MS = 2_000;
 
@@ -85,7 +87,8 @@ export class HostWaker {
   #queueSend(): Unsent {
     const unsent: Unsent = { addresses: new Set(), trailing: this.#failing || !this.#spendCredit() };
     this.#sends = this.#sends.then(async () => {
-      if (unsent.trailing) await sleep(TRAILING_MS);
+      if (this.#failing) await sleep(FAILING_MS);
+      else if (unsent.trailing) await sleep(TRAILING_MS);
       // A host may answer this send before a later commit is visible, so that commit needs a send of its own.
       this.#unsent = undefined;
       await this.#attempt([...unsent.addresses]);
@@ -98,11 +101,13 @@ export class HostWaker {
       await this.#send(addresses);
       this.#failing = false;
     } catch (error) {
-      if (!this.#failing)
-        this.#logger.warn('Could not wake the hosts. Their next poll will pick up the messages', {
-          reason: errorText(error),
-        });
+      if (this.#failing) return;
       this.#failing = true;
+      this.#logger.warn('Could not wake the hosts, so messages may wait for their next poll', {
+        reason: errorText(error),
+      });
+      // The pool may only have been busy, so try once more.
+      void this.#wake(addresses);
     }
   }
 }

@@ -95,7 +95,7 @@ async function runRelay(more = {}): Promise<void> {
   await atRest();
 }
 
-/** A run looks for work by itself at fixed times. This takes those timers away. */
+/** Takes away the timers of one length, such as those with which a run looks for work by itself. */
 function withoutTimersOf(ms: number): void {
   const real = setTimeout;
   vi.spyOn(globalThis, 'setTimeout').mockImplementation((call, given, ...rest) =>
@@ -221,6 +221,8 @@ test('a wake costs one round trip after the commit, also in a pool of one, and n
     return request;
   });
   onTestFinished(() => proxy.close());
+  // A wake that is answered late would be sent again.
+  withoutTimersOf(1_000);
   async function afterCommit(RELAYBOX_NOTIFY: string, adds: boolean): Promise<string[]> {
     const settings = readSettings({ ...env, RELAYBOX_DATABASE_URL: proxy.url, RELAYBOX_NOTIFY });
     await withTransaction(

@@ -36,14 +36,11 @@ test('a send that hangs holds up no caller for good, and later commits share the
   expect(send).toHaveBeenCalledTimes(2);
 });
 
-test('failed sends reject nothing, and are logged once until one succeeds', async () => {
+test('a failed send rejects nothing, and is repeated and logged once', async () => {
   const { waker, send, lines } = wakerWith(() => Promise.reject(new Error('refused')));
-  const wake = () => waker.wakeRelays().then(() => waker.sent());
-  await wake();
-  await wake();
+  await waker.wakeRelays();
+  await waker.sent();
+  await waker.sent();
+  expect(send.mock.calls).toEqual([[['public/outbox']], [['public/outbox']]]);
   expect(lines).toEqual([expect.stringMatching(/^Could not wake the hosts.*refused/)]);
-  send.mockResolvedValueOnce();
-  await wake();
-  await wake();
-  expect(lines).toHaveLength(2);
 });

@@ -1,7 +1,9 @@
 import { Deadline } from '../../../core/deadline.ts';
 import { untilDeadline } from '../../../core/time-limit.ts';
+import { borrow } from '../driver/connection.ts';
 import { sqlState } from '../driver/connection-errors.ts';
-import type { Database } from '../driver/database.ts';
+import type { PostgresDatabase } from '../driver/connections.ts';
+import { runShielded } from '../driver/query.ts';
 
 export const CHANNEL = 'relaybox';
 
@@ -11,21 +13,24 @@ const NOTIFY = `SELECT pg_catalog.pg_notify('${CHANNEL}', address) FROM pg_catal
 const TRIM_QUEUE = 'SELECT pg_catalog.pg_notification_queue_usage()';
 const QUEUE_FULL = '54000';
 
-/** Less than a transaction waits for a connection, so that a blocked wake cannot fail one in a small pool. */
-const SEND_MS = 4_000;
+/** The application's transactions may be waiting for this connection, so a blocked wake must give it back soon. */
+const ANSWER_MS = 1_000;
 
 /**
  * Sends wakes to the hosts that listen. Never do this in the transaction that added the messages. A commit that notifies
  * holds a lock that the whole server shares, and a commit that has written holds it until the disk has answered.
  */
-export function notify(database: Database, addresses: string[]): Promise<void> {
-  return untilDeadline(Deadline.in(SEND_MS), async () => {
+export function notify(pool: Pick<PostgresDatabase, 'connect'>, addresses: string[]): Promise<void> {
+  // Several invocations can share a wake, so the deadline of the first one does not apply.
+  return untilDeadline(Deadline.in(Number.POSITIVE_INFINITY), async () => {
+    const connection = await borrow(pool);
     try {
-      await database.query(NOTIFY, [addresses]);
+      await runShielded(connection, ANSWER_MS, { text: NOTIFY, values: [addresses] });
     } catch (error) {
-      if (sqlState(error) !== QUEUE_FULL) throw error;
-      await database.query(TRIM_QUEUE);
-      await database.query(NOTIFY, [addresses]);
+      if (sqlState(error) === QUEUE_FULL) await runShielded(connection, ANSWER_MS, { text: TRIM_QUEUE });
+      throw error;
+    } finally {
+      connection.release();
     }
   });
 }

@@ -1,7 +1,6 @@
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import { listen } from '../../../../../shared/engines/postgres/wakes/listen.ts';
-import { notify } from '../../../../../shared/engines/postgres/wakes/notify.ts';
 import { createDatabase, urlAs } from '../../../../support/database.ts';
 import { recorder } from '../../../../support/recorder.ts';
 import { tcpProxy } from '../../../../support/tcp-proxy.ts';
@@ -28,7 +27,7 @@ test('a listener notices a silent server, connects again, and wakes every worker
     expect.stringContaining('cannot listen'),
     expect.stringContaining('listens for wakes again'),
   ]);
-  await notify(db.pool, ['public/outbox']);
+  await db.pool.query("NOTIFY relaybox, 'public/outbox'");
   await expect.poll(() => onWake).toHaveBeenCalledWith('public/outbox');
 });
 
