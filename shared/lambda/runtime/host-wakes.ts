@@ -10,11 +10,13 @@ const FIRST_DELAY_SECONDS = 0.02;
 /** The wakes of one worker of a host. They take the place of a function's wake queue. */
 export class HostWakes implements WakesDuringRun {
   /** By what is listened for. One worker can run several functions. */
-  readonly #listening = new Map<object, () => Promise<void>>();
+  readonly #listening = new Map<string, () => Promise<void>>();
   readonly #subscribers = new Set<(messageType?: string) => void>();
   /** When the worker's next run is wanted. */
   #next: Deadline | undefined;
   #wakeHops = 0;
+  /** The last run made no progress, although work was due. */
+  #inVain = false;
 
   /**
    * A function calls this before it looks for work, because only it knows its database and its types. The relay has no
@@ -22,19 +24,22 @@ export class HostWakes implements WakesDuringRun {
    */
   listenFor(
     engine: Connector<unknown>,
-    served: { readonly settings: Settings; readonly types?: readonly { readonly messageType: string }[] },
+    {
+      settings,
+      types,
+    }: { readonly settings: Settings; readonly types?: readonly { readonly messageType: string }[] },
   ): this | undefined {
-    const { settings, types } = served;
     if (!settings.notify || !engine.listen) return undefined;
-    if (this.#listening.has(served)) return this;
     const box = addressOf(settings.tables, types ? 'inbox' : 'outbox');
+    const key = JSON.stringify([settings.database, box, types?.map(({ messageType }) => messageType)]);
+    if (this.#listening.has(key)) return this;
     const own = new Map(
       types?.map(({ messageType: type }) => [addressOf(settings.tables, 'inbox', type), type]),
     );
     const stop = engine.listen(settings.database, (address = box) => {
       if (address === box || own.has(address)) this.#wake(own.get(address));
     });
-    this.#listening.set(served, stop);
+    this.#listening.set(key, stop);
     return this;
   }
 
@@ -46,13 +51,15 @@ export class HostWakes implements WakesDuringRun {
   /** Call it before each run, which answers all wakes so far. */
   clear(): void {
     this.#next = undefined;
+    this.#wakeHops = this.#inVain ? this.#wakeHops + 1 : 0;
+    this.#inVain = false;
   }
 
   /** Wakes the next run when its work is due. A message can be due and locked, so a chain without progress slows down. */
   wakeNext({ progress, workLeft, nextDueSeconds }: WorkReport): void {
     const due = workLeft ? 0 : (nextDueSeconds ?? Number.POSITIVE_INFINITY);
     const least = progress ? 0 : Math.min(FIRST_DELAY_SECONDS * 2 ** this.#wakeHops, CALM_SECONDS);
-    this.#wakeHops = due < least ? this.#wakeHops + 1 : 0;
+    this.#inVain ||= due < least;
     this.#next = Deadline.in(Math.min(Math.max(due, least) * 1000, this.#msToNext()));
   }
 

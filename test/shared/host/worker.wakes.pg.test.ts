@@ -7,6 +7,7 @@ import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } fro
 import { postgresInbox, postgresOutbox } from '../../../shared/engines/postgres/index.ts';
 import * as own from '../../../shared/host/own.ts';
 import { type Host, startHandlers, startRelay } from '../../../shared/host/postgres.ts';
+import { postgres } from '../../../shared/lambda/postgres/engine.ts';
 import {
   closeConnections,
   createIngest,
@@ -208,8 +209,9 @@ test('a message that is due and locked starts once its lock has ended', async ()
   const locker = await db.pool.connect();
   onTestFinished(() => locker.release());
   await locker.query('BEGIN; SELECT FROM shop.inbox_messages FOR UPDATE');
-  // A busy loop would never come to rest.
-  await runHandlers(handlerOf('job'));
+  // A busy loop would never come to rest. An idle function in the same worker must not restart it.
+  const [locked, idle] = [handlerOf('job'), handlerOf('other')];
+  await runHandlers((event, context) => locked(event, context).then(() => idle(event, context)));
   await locker.query('ROLLBACK');
   await sees('job');
 });
@@ -259,6 +261,14 @@ test('a woken handler finds a message that is like the last one with one stateme
     looks.push(texts.findIndex((text) => text.startsWith('BEGIN')));
   }
   expect(looks.slice(1)).toEqual([1, 1]);
+});
+
+test('a handler that is built for each run listens only once', async () => {
+  const listen = vi.spyOn(postgres, 'listen');
+  await runHandlers((event, context) => handlerOf('job')(event, context));
+  await addJob();
+  await sees('job');
+  expect(listen).toHaveBeenCalledOnce();
 });
 
 test('a wake() that can wake nothing warns once, and only with the variable', async () => {
