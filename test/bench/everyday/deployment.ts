@@ -115,7 +115,11 @@ async function compileFunctions(): Promise<() => typeof functions> {
     format: 'cjs',
     // An import that reads a file would still be under way when the clock moves.
     supported: { 'dynamic-import': false },
-    define: { 'import.meta.url': 'undefined', __dirname: JSON.stringify(SCHEMA_FOLDER) },
+    define: {
+      'import.meta.url': 'undefined',
+      'import.meta.dirname': 'undefined',
+      __dirname: JSON.stringify(SCHEMA_FOLDER),
+    },
     write: false,
   });
   const run = compileFunction(outputFiles[0]?.text ?? '', ['module', 'require']);
