@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import { patience } from '../support/patience.ts';
 
 /** Needs Chromium, so it isn't part of `npm test`: `npm run test:browser`. */
 export default defineConfig({
@@ -7,7 +8,6 @@ export default defineConfig({
     provide: { engine: 'postgres', screenshots: process.argv.includes('--update') },
     globalSetup: ['test/support/global-postgres.ts'],
     fileParallelism: false,
-    testTimeout: 300_000,
-    hookTimeout: 300_000,
+    ...patience,
   },
 });

@@ -30,7 +30,7 @@ test('commands find the only schema that has Relaybox, and migrate does not sear
   expect(second.stderr).toContain(`made a second installation in ${usual}`);
   expect((await run('migrate')).stderr).toBe('');
   expect(await run('status')).toMatchObject({ code: 0, stderr: expect.stringContaining(`Using ${usual}.`) });
-}, 120_000);
+});
 
 test('a command stops if it would have to choose among several schemas', async () => {
   const run = await emptyDatabase();
@@ -45,7 +45,7 @@ test('a command stops if it would have to choose among several schemas', async (
   }
   expect((await run('status --json')).json()).toMatchObject({ error: { code: 'RELAYBOX_SCHEMA' } });
   expect(await run('grants --for relay')).toMatchObject({ code: 0, stderr: expect.stringContaining(choose) });
-}, 120_000);
+});
 
 test('a search of one schema names the others, and so does a mistyped schema', async () => {
   const run = await emptyDatabase();
@@ -58,7 +58,7 @@ test('a search of one schema names the others, and so does a mistyped schema', a
     expect((await run(line)).stderr.match(/reads only the schema one\..* tables in two,/g)).toHaveLength(1);
   expect((await run('status --schema one')).stderr).toBe('');
   expect((await run('status --schema tow')).stderr).toContain('tables in one, two,');
-}, 120_000);
+});
 
 test('migrate does not warn of a schema that was named', async () => {
   const run = await emptyDatabase();
@@ -69,17 +69,17 @@ test('migrate does not warn of a schema that was named', async () => {
     `migrate --schema ${usual}`,
   ])
     expect((await run(line)).stderr).not.toContain('Warning');
-}, 120_000);
+});
 
 test('advice to migrate keeps the schema that the command named', async () => {
   const run = await emptyDatabase();
   await run('migrate --schema orders');
   const { stderr } = await run('doctor --schema orders --outbox-table absent');
   expect(stderr).toContain('--schema orders');
-}, 120_000);
+});
 
 test('migrate lists its steps once, and announces only slow ones besides', async () => {
   const { stdout, stderr } = await (await emptyDatabase())('migrate');
   const announced = stderr.match(/^Applying /gm)?.length ?? 0;
   expect(stdout.match(/^applied: step /gm)?.length).toBeGreaterThan(announced);
-}, 120_000);
+});

@@ -55,7 +55,7 @@ function outcomes(report: string): Record<string, string> {
 }
 
 // The flags of `script` differ on other systems.
-describe.skipIf(process.platform !== 'linux')('with --aws', { timeout }, () => {
+describe.skipIf(process.platform !== 'linux')('with --aws', () => {
   test.each([
     ['no', 'no\n'],
     ['an empty line', '\n'],
@@ -168,7 +168,7 @@ describe.skipIf(process.platform !== 'linux')('with --aws', { timeout }, () => {
   });
 });
 
-describe('without --aws', { timeout }, () => {
+describe('without --aws', () => {
   test("the caller's credentials, profile and endpoints are not used", async () => {
     const [callers, emulator] = [await FakeAccount.start(), await FakeAccount.start()];
     const home = scratchFolder();

@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import { patience } from '../support/patience.ts';
 
 /** Needs PgBouncer, openssl and Python, so it isn't part of `npm test`: `npm run test:deploy`. */
 export default defineConfig({
@@ -10,7 +11,6 @@ export default defineConfig({
     setupFiles: ['test/support/quiet.ts'],
     maxWorkers: 2,
     silent: 'passed-only',
-    testTimeout: 400_000,
-    hookTimeout: 400_000,
+    ...patience,
   },
 });

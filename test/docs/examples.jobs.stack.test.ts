@@ -9,8 +9,6 @@ import { withSources } from '../support/guides.ts';
 import { local } from '../support/local.ts';
 import { scratchFolder } from '../support/scratch.ts';
 
-vi.setConfig({ testTimeout: 600_000 });
-
 function copyOfExample(): string {
   const folder = scratchFolder();
   cpSync('examples/jobs', folder, { recursive: true });

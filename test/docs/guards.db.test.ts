@@ -161,7 +161,7 @@ it('every way of adding a message checks, logs and counts as test/docs/guards.md
     rows.push(row);
   }
   await expectTables('test/docs/guards.md', { '| Input | Ingest |': rows });
-}, 120_000);
+});
 
 it.each([
   ['the same again', 'skipped'],

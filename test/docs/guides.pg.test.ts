@@ -139,4 +139,4 @@ test('the examples of ORMs run', async () => {
     });
   }
   expect(await box.query('SELECT FROM orders')).toHaveLength(6);
-}, 180_000);
+});

@@ -17,7 +17,7 @@ test("the example tests pass on the start guide's files and an embedded server, 
   const { stdout, stderr } = await promisify(execFile)(process.execPath, vitest, { cwd });
   expect(stdout).toContain('5 passed (5)');
   expect(stdout + stderr).not.toContain('{"');
-}, 180_000);
+});
 
 test('a producer reaches the box through its context, and the environment without one', async () => {
   const open = () => testRelaybox({ url: inject('postgresUrl'), migrations: tablesSql });

@@ -60,7 +60,7 @@ test('the long job runs past the hop limit to its end', async () => {
   await box.deliver(handler, 'export.page', { exportId: 'e', page: 1, pages: 70 });
   await box.runUntilIdle({ handlers: [handler] });
   expect([(await box.query('SELECT FROM exported_pages')).length, await box.failed()]).toEqual([70, []]);
-}, 60_000);
+});
 
 test("during the switch from the outbox's delay, jobs in either box run once or are cancelled", async () => {
   const cancel = (id: string) =>

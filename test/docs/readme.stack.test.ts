@@ -48,4 +48,4 @@ test("the README's blocks synthesise without a warning, and turn an order into a
     .toEqual([{ order_id: 'A1' }]);
   run.child.kill('SIGINT');
   expect(await run.ended).toBe(0);
-}, 480_000);
+});

@@ -10,8 +10,6 @@ import { asPool, withTransaction } from '../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../shared/testing/index.ts';
 import { extract } from '../support/guides.ts';
 
-vi.setConfig({ testTimeout: 60_000 });
-
 const box = await testRelaybox({
   url: inject('postgresUrl'),
   migrations: 'CREATE TABLE orders (id text PRIMARY KEY)',

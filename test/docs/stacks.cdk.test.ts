@@ -1,13 +1,11 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { App, aws_ec2 as ec2, aws_rds as rds, Stack, aws_sns as sns, type aws_sqs as sqs } from 'aws-cdk-lib';
 import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import type { Relaybox } from '../../infra/index.ts';
 import { idleCost } from '../../scripts/cost/idle.ts';
 import { totalOf } from '../../scripts/cost/table.ts';
 import { extract } from '../support/guides.ts';
-
-vi.setConfig({ testTimeout: 90_000 });
 
 const idOf = (stack: Stack, queue?: sqs.IQueue) =>
   stack.getLogicalId(queue?.node.defaultChild as sqs.CfnQueue);

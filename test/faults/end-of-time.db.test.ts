@@ -55,7 +55,7 @@ describe('an invocation that ends during a call to a healthy broker', () => {
     }
     expect(await world.states()).toEqual({ 2: 800 });
     expect(new Set(sent).size).toBe(800);
-  }, 120_000);
+  });
 
   it('keeps working if a batch takes most of a lease', async () => {
     const { publisher } = slowBroker(() => 600);
@@ -64,7 +64,7 @@ describe('an invocation that ends during a call to a healthy broker', () => {
     await add(80, 0);
     const relay = world.relay({ ...options, leaseMs: 2_000, batchSize: 20 });
     expect(await relay.run(25_000)).toMatchObject({ settled: 80, workLeft: false });
-  }, 60_000);
+  });
 
   it('does not blame the broker, even if every call is cut off', async () => {
     const { publisher } = slowBroker(() => 5_000);
@@ -79,5 +79,5 @@ describe('an invocation that ends during a call to a healthy broker', () => {
     const { publisher: quicker } = slowBroker(() => 1);
     world.destination('orders', quicker);
     expect(await relay.run(5_000)).toMatchObject({ settled: 1 });
-  }, 60_000);
+  });
 });

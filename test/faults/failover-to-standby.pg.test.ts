@@ -46,4 +46,4 @@ it('claimed messages use no attempt when the writer becomes a standby, and are r
   );
   expect((await db.effects.all()).sort()).toEqual(fates.map(({ n }) => `${n}, attempt 1`));
   expect(await db.count('inbox', { state: 2 })).toBe(4);
-}, 120_000);
+});

@@ -98,7 +98,7 @@ describe('a database that ends all sessions at once, again and again', () => {
     expect(await db.count('receipts')).toBe(40);
     expect(await db.count('outbox', { retry_count: not(0) })).toBe(0);
     expectPointsMet(functions, [...consumed, ...handled]);
-  }, 180_000);
+  });
 });
 
 describe('a database that goes down twice', () => {
@@ -125,7 +125,7 @@ describe('a database that goes down twice', () => {
     );
     expect((await db.effects.all()).sort()).toEqual(fates.map(({ n }) => `${n}, attempt 1`));
     expect(await db.count('inbox', { state: 2 })).toBe(4);
-  }, 120_000);
+  });
 
   it('only delays a relay: at worst the batch in flight is resent, and no retry is used', async () => {
     const { db } = world;
@@ -155,5 +155,5 @@ describe('a database that goes down twice', () => {
     }
     expect(new Set(await world.sqs.bodies(queue)).size).toBe(60);
     expect(await db.count('outbox', { retry_count: not(0) })).toBe(0);
-  }, 120_000);
+  });
 });

@@ -77,4 +77,4 @@ test('through outages, deaths and lost commit answers, each message is handled o
     expect(effects.filter((effect) => expected.includes(effect))).toEqual(expected);
   }
   expect([await db.count('inbox', { state: 3 }), await db.count('keys')]).toEqual([28, 0]);
-}, 120_000);
+});

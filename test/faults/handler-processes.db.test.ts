@@ -83,7 +83,6 @@ describe('a handler killed by out of memory on one message of a batch of twenty'
         },
       ]);
     },
-    110_000,
   );
 });
 
@@ -131,7 +130,7 @@ describe('a handler frozen inside its transaction', () => {
     expect(stock).toEqual({ left_over: 9 });
     expect(await db.effects.all()).toEqual(['1']);
     expect(await db.rows('inbox', {}, { columns: ['state'] })).toEqual([{ state: 2 }]);
-  }, 120_000);
+  });
 });
 
 /** Waits for the row's lock. */

@@ -7,7 +7,7 @@ import { inboxRow } from '../support/inbox-rows.ts';
 
 const entry = fileURLToPath(new URL('children/limited.ts', import.meta.url));
 
-test('a start counts towards the rate although its process was killed', { timeout: 120_000 }, async () => {
+test('a start counts towards the rate although its process was killed', async () => {
   const db = await engine.createDatabase();
   const host = new FunctionHost({ onLog: () => {} });
   onTestFinished(() => host.stop().then(() => db.drop()));

@@ -69,7 +69,7 @@ describe('consumers that are killed', () => {
     functions.poll('consumes', queue, { concurrency: 3, batchSize: 5 });
     await expectAllOnce(queue, fates.length);
     expectPointsMet(functions, fates);
-  }, 120_000);
+  });
 
   it('after COMMIT, before the answer: the redelivery finds it done', async () => {
     const queue = await fill([{ n: 0, at: 'committed' }]);
@@ -77,7 +77,7 @@ describe('consumers that are killed', () => {
     functions.poll('consumes', queue);
     await expectAllOnce(queue, 1);
     expect(metPoints()).toEqual(['committed-0']);
-  }, 120_000);
+  });
 
   it('while another waits for their receipt: the other one handles the message', async () => {
     const queue = await fill([{ n: 0, at: 'written', how: 'SIGSTOP' }]);
@@ -91,7 +91,7 @@ describe('consumers that are killed', () => {
     expect(await world.db.effects.all()).toEqual([]);
     expect(functions.host.kill('consumes', functions.met().get('written-0') ?? 0)).toBe(true);
     await expectAllOnce(queue, 1);
-  }, 120_000);
+  });
 });
 
 describe('consumers that freeze for longer than the visibility timeout, then resume', () => {
@@ -120,7 +120,7 @@ describe('consumers that freeze for longer than the visibility timeout, then res
     );
     for (const pid of functions.met().values()) resume(pid);
     await expectAllOnce(queue, 3);
-  }, 120_000);
+  });
 
   it('change nothing if they have also passed their timeout', async () => {
     const queue = await fill([{ n: 0, at: 'written', how: 'SIGSTOP' }]);
@@ -133,7 +133,7 @@ describe('consumers that freeze for longer than the visibility timeout, then res
     );
     resume(functions.met().get('written-0'));
     await expectAllOnce(queue, 1);
-  }, 120_000);
+  });
 });
 
 describe('consumers of a FIFO queue that are killed, some of whose messages fail', () => {
@@ -157,5 +157,5 @@ describe('consumers of a FIFO queue that are killed, some of whose messages fail
     for (const ofGroup of [0, 1, 2].map((group) => effects.filter((n) => n % 3 === group))) {
       expect(ofGroup).toEqual(ofGroup.toSorted((a, b) => a - b));
     }
-  }, 120_000);
+  });
 });

@@ -157,7 +157,7 @@ describe('maintenance that is killed at each statement in turn, with two cycles 
     expect(new Set(bodies).size).toBe(80);
     const effects = (await db.effects.all()).map(Number).sort((a, b) => a - b);
     expect(effects).toEqual(Array.from({ length: 80 }, (_, n) => n));
-  }, 300_000);
+  });
 });
 
 describe('maintenance that is killed with buckets leased for a repair', () => {
@@ -178,5 +178,5 @@ describe('maintenance that is killed with buckets leased for a repair', () => {
     await db.update('leases', { locked_until_utc: secondsFromNow(-0.001) });
     expect(await cycle()).toMatchObject({ releasedOrphans: 1, failed: {} });
     expect(await db.count('outbox', { parked: true })).toBe(0);
-  }, 120_000);
+  });
 });

@@ -13,7 +13,7 @@ test.each([
   ['commits once if it is killed before its commit', { at: 'written' }, 1, ['refund']],
   ['commits once if it is killed after its commit', { at: 'committed' }, 1, ['refund']],
   ['is abandoned after three kills, and writes nothing', { always: 'onFailed' }, 3, []],
-])('onFailed %s', { timeout: 120_000 }, async (_, fate, kills, effects) => {
+])('onFailed %s', async (_, fate, kills, effects) => {
   const db = await engine.createDatabase();
   const lines: string[] = [];
   const host = new FunctionHost({ onLog: (_, line) => lines.push(line) });

@@ -8,9 +8,7 @@ import { until } from '../support/until.ts';
 const entry = fileURLToPath(new URL('children/shares-row.ts', import.meta.url));
 const keyed = (externalMessageId: string) => inboxRow({ externalMessageId, partitionKey: 'a' });
 
-test('a kill between a commit and the return of its key delays the key by one lease, and keeps its order', {
-  timeout: 120_000,
-}, async () => {
+test('a kill between a commit and the return of its key delays the key by one lease, and keeps its order', async () => {
   const db = await engine.createDatabase();
   const host = new FunctionHost({ onLog: () => undefined });
   onTestFinished(() => host.stop().then(() => db.drop()));

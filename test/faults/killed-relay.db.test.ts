@@ -80,7 +80,7 @@ describe('a relay killed with its buckets leased', () => {
     relay.abort();
     await running;
     expect(new Set(await world.sqs.bodies(queue)).size).toBe(640);
-  }, 70_000);
+  });
 
   it('killed between publish and settle, it makes a duplicate, never a loss', async () => {
     const queue = await world.queue('orders');
@@ -106,5 +106,5 @@ describe('a relay killed with its buckets leased', () => {
     await running;
     expect(await world.sqs.bodies(queue)).toEqual(['{"n":1}', '{"n":1}']);
     expect(await world.db.count('outbox', { retry_count: not(0) })).toBe(0);
-  }, 60_000);
+  });
 });

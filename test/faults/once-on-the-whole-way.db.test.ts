@@ -154,7 +154,7 @@ describe.each([1, fresh])('relays, ingest and handlers are killed (seed %i)', (s
     expect(killed()).toBe(2);
     expect(shuffled.taken).toBeGreaterThan(MESSAGES);
     for (const { arrived, handled } of await ordersByKey()) expect(handled).toEqual(arrived);
-  }, 180_000);
+  });
 });
 
 describe(`relays, ingest and handlers are killed (seed ${fresh})`, () => {
@@ -172,5 +172,5 @@ describe(`relays, ingest and handlers are killed (seed ${fresh})`, () => {
     await expectAllOnce(await produce('orders', random));
     expect(killed()).toBe(2);
     for (const { handled } of await ordersByKey()) expect(handled).toEqual(handled.toSorted((a, b) => a - b));
-  }, 180_000);
+  });
 });

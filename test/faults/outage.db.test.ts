@@ -68,7 +68,7 @@ describe.each(outages)('a broker that $how, with $waiting waiting messages', ({ 
     expect(await written()).toBeGreaterThanOrEqual(waiting);
     expect(await world.db.count('outbox', { retry_count: not(0) })).toBe(0);
     expect((await world.sqs.depth(queue)).ready).toBe(waiting);
-  }, 300_000);
+  });
 });
 
 /** Makes the database count every write to a message, including updates that change nothing. */

@@ -63,7 +63,7 @@ describe("an operator's decision", () => {
     relay.abort();
     await running;
     expect((await world.sqs.depth(queue)).ready).toBe(afterPause);
-  }, 30_000);
+  });
 
   it('discarding a message in flight is not undone by its settle', async () => {
     await world.queue('orders');
@@ -88,5 +88,5 @@ describe("an operator's decision", () => {
     await running;
     const columns = ['state', 'last_error'] as const;
     expect(await world.db.rows('outbox', {}, { columns })).toEqual([{ state: 4, last_error: 'by ann' }]);
-  }, 30_000);
+  });
 });

@@ -74,7 +74,7 @@ describe('a message that makes the broker answer 500 each time', () => {
     const bodies = await world.sqs.bodies(queue);
     expect(bodies).not.toContain('"poison"');
     expect(bodies.filter((body) => body.includes('"n"'))).toHaveLength(25);
-  }, 40_000);
+  });
 
   it('the same holds if the broker fails only that entry of the batch', async () => {
     const arrived: unknown[] = [];
@@ -101,7 +101,7 @@ describe('a message that makes the broker answer 500 each time', () => {
     await running;
     expect(arrived.filter((payload) => String(payload).includes('"n"'))).toHaveLength(25);
     expect(await world.db.count('outbox', { retry_count: not(0), state: 2 })).toBe(0);
-  }, 40_000);
+  });
 
   it('more of them than a lane remembers do not hold up later messages', async () => {
     const arrived: unknown[] = [];
@@ -121,7 +121,7 @@ describe('a message that makes the broker answer 500 each time', () => {
     );
     relay.abort();
     await running;
-  }, 60_000);
+  });
 
   it('uses no attempt if it is alone in its lane, because the broker may be at fault', async () => {
     await world.queue('orders');

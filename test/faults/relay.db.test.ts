@@ -100,15 +100,11 @@ describe('messages that the broker fails by its own fault, in front of good ones
     [200, 200],
     [2_000, 200],
     [200, 1],
-  ])(
-    '%i of them cost %i good ones at most four probes',
-    async (poison, good) => {
-      await add(poison, () => ({ payload: 'poison' }));
-      await add(good);
-      expect((await deliver(good, fail, { retry: seconds(300) })).probes).toBeLessThanOrEqual(4);
-    },
-    90_000,
-  );
+  ])('%i of them cost %i good ones at most four probes', async (poison, good) => {
+    await add(poison, () => ({ payload: 'poison' }));
+    await add(good);
+    expect((await deliver(good, fail, { retry: seconds(300) })).probes).toBeLessThanOrEqual(4);
+  });
 
   it('use up their attempts while others pass, and every key stays in order', async () => {
     await add(400, (n) => ({ payload: 'poison', partitionKey: `bad ${n}`, maxRetries: 0 }));
@@ -118,23 +114,23 @@ describe('messages that the broker fails by its own fault, in front of good ones
     expectInOrder(arrived);
     expect(arrived).not.toContain('"behind poison"');
     expect(await db.count('outbox', { state: 3 })).toBeGreaterThan(0);
-  }, 90_000);
+  });
 
   it('let every key through in order if more of them follow the good ones', async () => {
     await add(600, (n) => (n >= 200 && n < 400 ? { partitionKey: `good ${n % 20}` } : { payload: 'poison' }));
     expectInOrder((await deliver(200, fail)).arrived);
-  }, 90_000);
+  });
 
   it('cost four probes if a few good ones stand in the middle of them', async () => {
     await add(3_000, (n) => (Math.abs(n - 1_500) < 10 ? {} : { payload: 'poison' }));
     expect((await deliver(19, fail, { retry: seconds(300) })).probes).toBeLessThanOrEqual(4);
-  }, 90_000);
+  });
 
   it('do not starve the good ones if they time out and are due again at once', async () => {
     await add(200, () => ({ payload: 'poison' }));
     await add(1_000);
     await deliver(1_000, never, { sendTimeoutMs: 200, retry: seconds(0) });
-  }, 90_000);
+  });
 });
 
 describe('one destination does not hold up another', () => {

@@ -92,7 +92,7 @@ describe('functions whose clocks are an hour ahead and an hour behind, at once',
     const bodies = await world.sqs.bodies(queue);
     expect(bodies).toHaveLength(60);
     expect(new Set(bodies).size).toBe(60);
-  }, 120_000);
+  });
 
   it('handle nothing early, late or twice, and what they add with a delay comes due after it', async () => {
     const { db } = world;
@@ -110,7 +110,7 @@ describe('functions whose clocks are an hour ahead and an hour behind, at once',
     expect((await db.effects.all()).sort()).toEqual(expected.sort());
     expect(await db.count('outbox')).toBe(12);
     expectNear(await db.secondsLeft('outbox', 'next_attempt_at_utc'));
-  }, 120_000);
+  });
 });
 
 describe.each([
@@ -151,7 +151,7 @@ describe.each([
     );
     expect(await db.effects.all()).toEqual(['1, in time, attempt 2']);
     expect(await world.sqs.bodies(queue)).toEqual(['1']);
-  }, 120_000);
+  });
 
   it("maintenance applies retention by the database's clock", async () => {
     const { db } = world;
@@ -162,5 +162,5 @@ describe.each([
     const report = (await functions.host.invoke(maintain, {})) as MaintainReport;
     expect(report).toMatchObject({ removed: { outbox: 1 }, failed: {} });
     expect(await db.rows('outbox', {}, { columns: ['message_type'] })).toEqual([{ message_type: 'stays' }]);
-  }, 120_000);
+  });
 });

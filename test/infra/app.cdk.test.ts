@@ -9,8 +9,6 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { addSmallSystem } from '../support/infra/systems.ts';
 import { existingDatabase, existingVpc, theApp } from '../support/infra/the-app.ts';
 
-vi.setConfig({ testTimeout: 240_000 });
-
 beforeEach(() => void vi.stubEnv('CDK_VALIDATION', 'true'));
 
 const run = promisify(execFile);

@@ -14,8 +14,6 @@ import { inline } from '../support/infra/inline.ts';
 
 // The CDK's classes don't fit its own interfaces under `exactOptionalPropertyTypes`: hence the `as`.
 
-vi.setConfig({ testTimeout: 120_000 });
-
 const recommended = await import('aws-cdk-lib/recommended-feature-flags.json', { with: { type: 'json' } });
 
 interface World {

@@ -20,7 +20,7 @@ const REFUSALS = 2;
 afterAll(dropStages);
 
 for (const operation of sample(operations, 3)) {
-  test.concurrent(`${operation.name} loses its connection`, { timeout: 600_000 }, async ({ expect }) => {
+  test.concurrent(`${operation.name} loses its connection`, async ({ expect }) => {
     expect(await onStage((stage) => faultsOf(stage, operation))).toEqual([]);
   });
 }

@@ -25,10 +25,10 @@ const workers = operations.filter(({ worker }) => worker);
 afterAll(dropStages);
 
 /** A starved process can miss `LONGEST_WAIT_MS`. The steps are the same in each try, so a real fault fails them all. */
-const patience = { timeout: 600_000, retry: 2 };
+const retried = { retry: 2 };
 
 for (const worker of sample(workers, 1)) {
-  test.concurrent(`${worker.name} meets a lock that stays`, patience, async ({ expect }) => {
+  test.concurrent(`${worker.name} meets a lock that stays`, retried, async ({ expect }) => {
     expect(await onStage((stage) => faultsOf(stage, withBystander(worker)))).toEqual([]);
   });
 }

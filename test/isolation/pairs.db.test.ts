@@ -25,7 +25,7 @@ const pairs = operations.flatMap((one, place) =>
 afterAll(dropStages);
 
 for (const pair of sample(pairs, 10)) {
-  test.concurrent(`${pair[0].name} beside ${pair[1].name}`, { timeout: 600_000 }, async ({ expect }) => {
+  test.concurrent(`${pair[0].name} beside ${pair[1].name}`, async ({ expect }) => {
     expect(await onStage((stage) => faultsOf(stage, pair))).toEqual([]);
   });
 }

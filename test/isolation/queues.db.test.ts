@@ -16,7 +16,7 @@ const LONG_MS = 1_500;
 
 afterAll(dropStages);
 
-test('a worker that gives a busy key back keeps its place in the queue', { timeout: 100_000 }, () =>
+test('a worker that gives a busy key back keeps its place in the queue', () =>
   onStage(async ({ db }) => {
     await arrange(db, consumer, [inInbox('busy', 'a'), inInbox('bystander', 'z')]);
     const [first, second, late] = [await request(db), await request(db), await request(db)];
@@ -40,8 +40,7 @@ test('a worker that gives a busy key back keeps its place in the queue', { timeo
     await expect.poll(() => db.effects.all(), { timeout: 20_000 }).toEqual(['busy', 'bystander']);
     await late.commit();
     await run;
-  }),
-);
+  }));
 
 /** An open transaction of the application, which adds to key a. */
 async function request(db: EngineDatabase) {

@@ -41,9 +41,7 @@ async function started(args: readonly string[], cwd?: string) {
   return { ...run, at: JSON.parse(line) as { http: string; eventBridge: string; skipped: string[] } };
 }
 
-it('runs rules, topics, queues and routes across stacks, and names what it cannot run', {
-  timeout: 120_000,
-}, async () => {
+it('runs rules, topics, queues and routes across stacks, and names what it cannot run', async () => {
   const app = new App({ outdir: folder() });
   const base = new Stack(app, 'Base');
   const eventBus = new events.EventBus(base, 'Bus', { eventBusName: 'Bus' });
@@ -144,9 +142,7 @@ it('runs rules, topics, queues and routes across stacks, and names what it canno
   await says(/TypeError.*\n +at .*index\.cjs:1/);
 });
 
-it('rebuilds and reloads when a source changes, and survives a failed synth', {
-  timeout: 120_000,
-}, async () => {
+it('rebuilds and reloads when a source changes, and survives a failed synth', async () => {
   const project = folder();
   const stack = new Stack(new App({ outdir: join(project, 'cdk.out') }), 'Shop');
   inline(stack, 'Hello', "return 'first'");
@@ -171,9 +167,7 @@ it('rebuilds and reloads when a source changes, and survives a failed synth', {
   expect(await ended).toBe(0);
 });
 
-it('runs migrations as the test box does, and maps the stack of a CommonJS bundle', {
-  timeout: 120_000,
-}, async () => {
+it('runs migrations as the test box does, and maps the stack of a CommonJS bundle', async () => {
   const project = folder();
   mkdirSync(join(project, 'db'));
   const files = {

@@ -7,9 +7,7 @@ import { part, relayboxIn } from '../support/infra/checked-app.ts';
 import { local } from '../support/local.ts';
 import { scratchFolder } from '../support/scratch.ts';
 
-test('under relaybox local, a batch handler works through a backlog at its rate', {
-  timeout: 240_000,
-}, async () => {
+test('under relaybox local, a batch handler works through a backlog at its rate', async () => {
   const folder = scratchFolder();
   const library = JSON.stringify(resolve('shared/lambda/postgres/index.ts'));
   writeFileSync(

@@ -83,9 +83,7 @@ function synth(folder: string, otherUrl: string): void {
   app.synth();
 }
 
-test('with --url, it names what could do harm, and each command that it prints works', {
-  timeout: 300_000,
-}, async () => {
+test('with --url, it names what could do harm, and each command that it prints works', async () => {
   const folder = scratchFolder();
   const other = await createEmptyDatabase();
   onTestFinished(other.drop);

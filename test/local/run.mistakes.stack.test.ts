@@ -7,9 +7,7 @@ import { part, relayboxIn } from '../support/infra/checked-app.ts';
 import { local } from '../support/local.ts';
 import { scratchFolder } from '../support/scratch.ts';
 
-test('relaybox local shows an ignored field, an unknown destination, a missing grantProduce and an unhandled type', {
-  timeout: 240_000,
-}, async () => {
+test('relaybox local shows an ignored field, an unknown destination, a missing grantProduce and an unhandled type', async () => {
   const folder = scratchFolder();
   writeFileSync(
     `${folder}/api.ts`,

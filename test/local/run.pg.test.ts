@@ -1,12 +1,10 @@
 import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { Cleanup } from '../../local/cleanup.ts';
 import { closeNow, listenOnLoopback } from '../../local/http.ts';
 import { local } from '../support/local.ts';
-
-vi.setConfig({ testTimeout: 300_000 });
 
 describe('npm run local: the whole system on this machine', () => {
   it('an order placed over HTTP becomes an invoice and an email, and the way can be read', async () => {

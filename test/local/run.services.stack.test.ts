@@ -46,9 +46,7 @@ function service(app: App, name: string, entry: string): lambda.Function {
   return add;
 }
 
-test('two services with a database each keep their tables and their messages apart', {
-  timeout: 240_000,
-}, async () => {
+test('two services with a database each keep their tables and their messages apart', async () => {
   const folder = scratchFolder();
   writeFileSync(
     `${folder}/add.ts`,
@@ -87,9 +85,7 @@ test('two services with a database each keep their tables and their messages apa
   expect(await ended).toBe(0);
 });
 
-test("a function that leaves the AWS SDK to Lambda's runtime gets Relaybox's copy", {
-  timeout: 120_000,
-}, async () => {
+test("a function that leaves the AWS SDK to Lambda's runtime gets Relaybox's copy", async () => {
   // Outside the repository, where no node_modules has the SDK.
   const folder = mkdtempSync(join(tmpdir(), 'local-sdk-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));

@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import { patience } from '../support/patience.ts';
 
 /** Installs and starts LocalStack, which needs Python and a package registry: `npm run test:localstack`. */
 export default defineConfig({
@@ -14,8 +15,7 @@ export default defineConfig({
     // One worker waits a minute for a schedule, while the other works.
     maxWorkers: 2,
     silent: 'passed-only',
-    testTimeout: 300_000,
-    hookTimeout: 300_000,
+    ...patience,
     expect: { poll: { timeout: 120_000, interval: 250 } },
   },
 });

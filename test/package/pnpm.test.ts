@@ -19,7 +19,7 @@ beforeAll(async () => {
     npm_config_registry: (await run('.', ['npm', 'config', 'get', 'registry'])).trim(),
   });
   writeJob(project);
-}, 900_000);
+});
 
 it('installed from git with pnpm, the main job runs', () => expectMainJob(project, 'job.cjs'));
 

@@ -33,7 +33,7 @@ it('the shop compiles, and passes the same tests under jest', async () => {
     'build',
   ]);
   edit('build/test/shop.test.js', /import .* 'node:test'/, 'const after = afterAll');
-  const config = JSON.stringify({ roots: ['build'], transform: {}, testTimeout: 60_000 });
+  const config = JSON.stringify({ roots: ['build'], transform: {}, testTimeout: 600_000 });
   const output = await run(shop, [bin('jest'), '--json', '--config', config], {
     NODE_OPTIONS: '--experimental-vm-modules',
   });

@@ -6,7 +6,8 @@ export default defineConfig({
     include: ['test/package/*.test.ts'],
     globalSetup: ['test/support/global-postgres.ts', 'test/package/global-install.ts'],
     maxWorkers: 3,
-    testTimeout: 600_000,
-    hookTimeout: 300_000,
+    // On a busy machine, a single install takes many minutes.
+    testTimeout: 1_500_000,
+    hookTimeout: 1_500_000,
   },
 });

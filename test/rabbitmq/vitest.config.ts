@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import { patience } from '../support/patience.ts';
 
 /** Installs and starts RabbitMQ, which needs micromamba and conda-forge: `npm run test:rabbitmq`. */
 export default defineConfig({
@@ -9,7 +10,7 @@ export default defineConfig({
     silent: 'passed-only',
     // The tests share one running service, so those after a failure would only wait for their limits.
     bail: 1,
-    testTimeout: 600_000,
+    ...patience,
     hookTimeout: 900_000,
     expect: { poll: { timeout: 240_000, interval: 250 } },
   },

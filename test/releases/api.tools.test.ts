@@ -10,12 +10,12 @@ const folder = mkdtempSync(resolve('.local/api-'));
 beforeAll(() => declare(folder));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-test.each(releases)('a program that was written for $version still compiles', { timeout: 120_000 }, async (release) => {
+test.each(releases)('a program that was written for $version still compiles', async (release) => {
   const breaks = await apiBreaks(recorded(release, 'api.d.ts'), folder);
   expect(unaccepted(breaks, acceptedInApi[release.version])).toEqual([]);
 });
 
-test('the guard notices each kind of break, and accepts additions', { timeout: 120_000 }, async () => {
+test('the guard notices each kind of break, and accepts additions', async () => {
   const imagined = `
 declare namespace relaybox {
   export { Gone, Backoff, DestinationLimits, Logger, Rejected, backoffSeconds, newId }

@@ -11,7 +11,7 @@ beforeAll(async () => {
   const db = await createDatabase();
   const files = { main: resolve('cli/main.ts'), program: resolve('cli/program.ts') };
   today = await cliSurface(files, db.url).finally(() => db.drop());
-}, 180_000);
+});
 
 test.each(releases)('the commands, flags, exit codes and --json fields of $version are all there', (release) => {
   const missing = recorded(release, 'cli.txt')

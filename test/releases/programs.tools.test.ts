@@ -29,7 +29,7 @@ function compileAll(versions: string[], locate: (entry: Entry, version: string) 
 
 const versions = releases.map(({ version }) => version);
 
-test('each program compiles against the release that it was written for', { timeout: 120_000 }, async () => {
+test('each program compiles against the release that it was written for', async () => {
   for (const release of releases) {
     const api = recorded(release, 'api.d.ts').replace(/^declare namespace relaybox/gm, 'export $&');
     write(`api-${release.version}.d.ts`, api);
@@ -41,6 +41,6 @@ test('each program compiles against the release that it was written for', { time
   expect(errors).toBe('');
 });
 
-test('each program compiles today', { timeout: 120_000 }, async () => {
+test('each program compiles today', async () => {
   expect(await compileAll(versions, ({ module }) => resolve(`${module}.ts`))).toBe('');
 });

@@ -2,7 +2,7 @@ import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { startEventBridge } from '../../local/stand-ins/eventbridge.ts';
 import { startSqs } from '../../local/stand-ins/sqs.ts';
 import lock from '../../package-lock.json' with { type: 'json' };
@@ -24,8 +24,6 @@ const OWN: Readonly<Record<string, RegExp>> = {
   postgres: /node_modules\/pg(-[\w-]+)?\/|engines\/postgres\/|lambda\/postgres\//,
   sqlserver: /node_modules\/(tedious|mssql)\/|engines\/sqlserver\/|lambda\/sqlserver\//,
 };
-
-vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
 describe("the functions' bundles", () => {
   const folder = mkdtempSync(join(tmpdir(), 'relaybox-bundles-'));

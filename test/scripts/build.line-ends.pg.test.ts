@@ -51,4 +51,4 @@ test('a package that is built from sources with CRLF migrates to the same schema
   const built = await migrateWith(join(folder, 'dist/cli/main.js'));
   expect(built.schema).toContainEqual(expect.stringContaining('FUNCTION public.relaybox_add'));
   expect(built).toEqual(await migrateWith('cli/main.ts'));
-}, 480_000);
+});

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 
 import { Template } from 'aws-cdk-lib/assertions';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { Relaybox } from '../../infra/index.ts';
 import { counts, RATES, ROUTES, type Route, type Usage, usageOf } from '../../scripts/cost/counts.ts';
 import { type IdleAssumptions, idleCost, type Resources } from '../../scripts/cost/idle.ts';
@@ -12,8 +12,6 @@ import { inline } from '../support/infra/inline.ts';
 import { addHandlers, addSmallSystem } from '../support/infra/systems.ts';
 import { theApp } from '../support/infra/the-app.ts';
 import { expectTables } from '../support/tables.ts';
-
-vi.setConfig({ testTimeout: 90_000 });
 
 function appWith(context: Record<string, unknown> = {}, add?: (relaybox: Relaybox) => void): Resources {
   const stack = theApp(context);

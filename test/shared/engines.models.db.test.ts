@@ -16,8 +16,6 @@ const runs = {
   seed: Number(process.env['RELAYBOX_HISTORY_SEED'] ?? 1),
   numRuns: Number(process.env['RELAYBOX_HISTORY_RUNS'] ?? 25),
 };
-/** Shrinking a failure takes far longer than a clean run. */
-const timeout = 600_000;
 
 type Side<Step> = readonly [{ play(step: Step): Promise<unknown> }, Outside];
 
@@ -32,7 +30,7 @@ async function compare<Step>(history: readonly Step[], real: Side<Step>, model: 
   }
 }
 
-it('the outbox agrees with its model', { timeout }, async () => {
+it('the outbox agrees with its model', async () => {
   const [newHarness, outside] = [outboxHarnessOn(db), outsideOf(db, 'outbox')];
   const agrees = fc.asyncProperty(outboxHistory, async (history) => {
     const model = outboxModel();
@@ -45,7 +43,7 @@ it('the outbox agrees with its model', { timeout }, async () => {
   await fc.assert(agrees, runs);
 });
 
-it('the inbox agrees with its model', { timeout }, async () => {
+it('the inbox agrees with its model', async () => {
   const [newHarness, outside] = [inboxHarnessOn(db), outsideOf(db, 'inbox')];
   const agrees = fc.asyncProperty(inboxOptions, inboxHistory, async (options, history) => {
     const [harness, model] = [await newHarness(), inboxModel()];

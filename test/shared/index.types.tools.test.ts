@@ -3,4 +3,4 @@ import { compile } from '../support/compile.ts';
 
 test('the public types infer what they promise, and refuse mistakes', async () => {
   expect(await compile('test/fixtures/public-types.ts')).toBe('');
-}, 120_000);
+});

@@ -179,7 +179,7 @@ describe('transactions', () => {
     proxy.silence();
     await expect(transaction.commit()).rejects.toThrow(/outcome of the COMMIT is unknown/);
     expect(await db.effects.all()).toEqual(['who knows']);
-  }, 30_000);
+  });
 
   test('crash-proof: a destroyed one lets its locks go at once, in the middle of a statement', async () => {
     const database = open({ max: 2 });

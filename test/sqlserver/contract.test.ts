@@ -10,13 +10,13 @@ for (const snapshot of ['OFF', 'ON'] as const) {
     afterAll(() => db.drop());
 
     describe('the outbox store keeps the contract', () => {
-      for (const { name, run } of outboxStoreContract(outboxHarnessOn(db))) it(name, run, 60_000);
+      for (const { name, run } of outboxStoreContract(outboxHarnessOn(db))) it(name, run);
     });
     describe('the inbox store keeps the contract', () => {
       const cases = inboxStoreContract(inboxHarnessOn(db), {
         keepsIdleTransactions: !engine.endsIdleTransactions,
       });
-      for (const { name, run } of cases) it(name, run, 60_000);
+      for (const { name, run } of cases) it(name, run);
     });
   });
 }

@@ -115,7 +115,7 @@ test('crash-proof: killed over and over, after each of its statements, it goes o
   expect(kills).toBeGreaterThan(10);
   expect(await shape(names)).toEqual(await shape(whole));
   await checkSchema(db.database, names);
-}, 300_000);
+});
 
 /** A connection that is cut right after its nth statement is sent, so the server may or may not finish it. */
 function killedAfter(statements: number): MigrationSource {

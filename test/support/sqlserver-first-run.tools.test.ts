@@ -5,9 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { checks, firstRun } from '../sqlserver/first-run/run.ts';
 import { tdsServer } from './tds-server.ts';
 
-it('the first run passes no check on a server that does nothing, reports each, and drops its databases', {
-  timeout: 120_000,
-}, async () => {
+it('the first run passes no check on a server that does nothing, reports each, and drops its databases', async () => {
   const server = await tdsServer(({ includes }) => {
     if (includes('ALTER INDEX') && includes('DISABLE;')) return { error: 8622 };
     if (includes('EngineEdition')) return { column: 'level', number: 150 };

@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import { patience } from '../support/patience.ts';
 
 /** Needs the packages of `.vendors`, which `npm run test:tracers` installs. */
 export default defineConfig({
@@ -7,8 +8,7 @@ export default defineConfig({
     globalSetup: ['test/support/global-folder.ts', 'test/support/global-postgres.ts'],
     env: { AWS_EC2_METADATA_DISABLED: 'true' },
     silent: 'passed-only',
-    testTimeout: 600_000,
-    hookTimeout: 180_000,
+    ...patience,
     expect: { poll: { timeout: 120_000 } },
   },
 });

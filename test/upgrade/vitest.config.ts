@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import { patience } from '../support/patience.ts';
 
 /** Builds every release from git, which needs the history and a package registry: `npm run test:upgrade`. */
 export default defineConfig({
@@ -14,8 +15,7 @@ export default defineConfig({
     // The stores' tests mostly wait.
     maxWorkers: 3,
     silent: 'passed-only',
-    testTimeout: 180_000,
-    hookTimeout: 180_000,
+    ...patience,
     // Node loads the releases as it would for a user.
     server: { deps: { external: [/\/dist\//] } },
   },

@@ -5,7 +5,7 @@ import { checkSchema, needs } from '../../../shared/engines/postgres/schema/chec
 import { asAdmin, type TestDatabase } from '../../support/database.ts';
 import { expectMainJob, install, lock, ownedDatabase } from './main-job.ts';
 
-vi.setConfig({ testTimeout: 900_000, hookTimeout: 300_000 });
+vi.setConfig({ testTimeout: 900_000 });
 
 async function withTables(count: number): Promise<TestDatabase> {
   const db = await ownedDatabase();

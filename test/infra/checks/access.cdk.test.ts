@@ -10,11 +10,9 @@ import {
   aws_events_targets as targets,
 } from 'aws-cdk-lib';
 import { SqsSubscription } from 'aws-cdk-lib/aws-sns-subscriptions';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { Destination, type InboxProps, type Relaybox } from '../../../infra/index.ts';
 import { answerOn, findings } from '../../support/infra/findings.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const arn = (service: string, name = 'theirs', region = 'eu-west-1', account = '111111111111') =>
   `arn:aws:${service}:${region}:${account}:${name}`;

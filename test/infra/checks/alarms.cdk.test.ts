@@ -1,8 +1,6 @@
 import type { CfnFunction } from 'aws-cdk-lib/aws-lambda';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { problemsOf, service } from '../../support/infra/services.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 function warnings(level: string, enabled = true): string[] {
   return problemsOf('alarms', (app) => {

@@ -1,11 +1,9 @@
 import { aws_lambda as lambda, Stack } from 'aws-cdk-lib';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { Relaybox } from '../../../infra/index.ts';
 import { type Parts, part, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
 import { inline as code } from '../../support/infra/inline.ts';
 import { problemsOf, service } from '../../support/infra/services.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const warm = { provisionedConcurrentExecutions: 2 };
 

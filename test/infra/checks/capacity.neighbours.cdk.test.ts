@@ -1,12 +1,10 @@
 import { type App, aws_lambda as lambda, Stack, Stage } from 'aws-cdk-lib';
 import type { Construct } from 'constructs';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import type { SecretDatabaseOptions } from '../../../infra/index.ts';
 import { databaseIn, env } from '../../support/infra/findings.ts';
 import { inline as code } from '../../support/infra/inline.ts';
 import { problemsOf, service } from '../../support/infra/services.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 /** A service with its own database, which may open 50 of the server's 64 connections. */
 function busy(scope: Construct, name: string, options: Partial<SecretDatabaseOptions> = {}): void {

@@ -1,8 +1,6 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { synthProblems } from '../../support/infra/checked-app.ts';
 import { theApp } from '../../support/infra/the-app.ts';
-
-vi.setConfig({ testTimeout: 90_000 });
 
 const source = 'payments-service';
 const queueArn = 'arn:aws:sqs:eu-west-1:123456789012:in';

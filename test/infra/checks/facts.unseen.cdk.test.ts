@@ -5,12 +5,10 @@ import {
   aws_secretsmanager as secrets,
   aws_sqs as sqs,
 } from 'aws-cdk-lib';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { Database, Destination } from '../../../infra/index.ts';
 import { imported, inbox, part, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
 import { inline } from '../../support/infra/inline.ts';
-
-vi.setConfig({ testTimeout: 90_000 });
 
 describe('facts that the synth cannot see', () => {
   test('an order warning does not stop the synth', () => {

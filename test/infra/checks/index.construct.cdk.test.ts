@@ -8,7 +8,7 @@ import {
   aws_sqs as sqs,
 } from 'aws-cdk-lib';
 import { SqsEventSource } from 'aws-cdk-lib/aws-lambda-event-sources';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { Database, Destination } from '../../../infra/index.ts';
 import {
   busWithRule,
@@ -20,8 +20,6 @@ import {
   synthProblems,
 } from '../../support/infra/checked-app.ts';
 import { inline } from '../../support/infra/inline.ts';
-
-vi.setConfig({ testTimeout: 90_000 });
 
 test('a default deployment has no findings', () => {
   const parts = part();

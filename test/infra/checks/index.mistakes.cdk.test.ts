@@ -9,12 +9,10 @@ import {
   aws_events_targets as targets,
 } from 'aws-cdk-lib';
 import { SqsSubscription } from 'aws-cdk-lib/aws-sns-subscriptions';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { type ConsumerProps, Destination } from '../../../infra/index.ts';
 import { answerOn, findings } from '../../support/infra/findings.ts';
 import { inline as code } from '../../support/infra/inline.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const nothing = () => ({});
 const consumer = (props: ConsumerProps) =>

@@ -1,9 +1,7 @@
 import { aws_events as events, aws_sns as sns } from 'aws-cdk-lib';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { Destination } from '../../../infra/index.ts';
 import { answerOn, findings } from '../../support/infra/findings.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const filterPolicy = { 'relaybox-type': ['order.placed'] };
 const bySource = (...choices: unknown[]) => ({ 'relaybox-source': choices });

@@ -1,10 +1,8 @@
 import { aws_lambda as lambda, Stack } from 'aws-cdk-lib';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { Relaybox } from '../../../infra/index.ts';
 import { inline as code } from '../../support/infra/inline.ts';
 import { problemsOf, service } from '../../support/infra/services.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const { NODEJS_18_X, NODEJS_20_X, NODEJS_22_X, PYTHON_3_13 } = lambda.Runtime;
 

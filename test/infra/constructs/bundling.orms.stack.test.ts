@@ -1,13 +1,11 @@
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { bundleHandler, type HandlerBundling } from '../../../infra/constructs/handler-code.ts';
 import { invokeBare } from '../../support/infra/bare-process.ts';
 import { createMigratedDatabase, type MigratedDatabase } from '../../support/migrated.ts';
 import { generatePrisma } from '../../support/prisma.ts';
-
-vi.setConfig({ testTimeout: 240_000 });
 
 const project = mkdtempSync(join(tmpdir(), 'relaybox-project-'));
 const elsewhere = mkdtempSync(join(tmpdir(), 'relaybox-bare-'));

@@ -1,12 +1,10 @@
 import { Duration, Lazy, aws_lambda as lambda, type aws_sqs as sqs } from 'aws-cdk-lib';
 import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
 import { SqsEventSource } from 'aws-cdk-lib/aws-lambda-event-sources';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { ConsumerProps, RelayboxProps } from '../../../infra/index.ts';
 import { type Parts, part, queue, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
 import { inline } from '../../support/infra/inline.ts';
-
-vi.setConfig({ testTimeout: 90_000 });
 
 /** An app with one consumer, and its template. */
 function consuming(props: ConsumerProps, over: Partial<RelayboxProps> = {}, parts: Parts = part()) {

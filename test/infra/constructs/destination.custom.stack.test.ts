@@ -22,8 +22,6 @@ import { isolated, part, relayboxIn, synthProblems } from '../../support/infra/c
 import { local } from '../../support/local.ts';
 import { until } from '../../support/until.ts';
 
-vi.setConfig({ testTimeout: 240_000 });
-
 const code = lambda.Code.fromInline('exports.handler = async () => {};');
 const destinations = { partner: Destination.custom() };
 

@@ -4,10 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { App, Stack } from 'aws-cdk-lib';
 import * as lambda from 'aws-cdk-lib/aws-lambda';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { bundleHandler, type HandlerBundling, handlerCode } from '../../../infra/constructs/handler-code.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 describe('handler code', () => {
   let folder: string;

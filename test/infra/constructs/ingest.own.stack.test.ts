@@ -4,15 +4,13 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type App, Duration, aws_lambda as lambda } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { InboxProps } from '../../../infra/index.ts';
 import { typeDigest } from '../../../shared/lambda/runtime/wake.ts';
 import { invokeBare } from '../../support/infra/bare-process.ts';
 import { part, queue, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
 import { inline } from '../../support/infra/inline.ts';
 import { createMigratedDatabase, type MigratedDatabase } from '../../support/migrated.ts';
-
-vi.setConfig({ testTimeout: 90_000, hookTimeout: 60_000 });
 
 const library = fileURLToPath(new URL('../../../shared/lambda/postgres/index.ts', import.meta.url));
 

@@ -6,13 +6,11 @@ import {
   aws_secretsmanager as secrets,
 } from 'aws-cdk-lib';
 import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { Database, type DatabaseOptions, Engine } from '../../../infra/index.ts';
 import { type Parts, part, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
 import { databaseIn } from '../../support/infra/findings.ts';
 import { inline as code } from '../../support/infra/inline.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 /** The ports on which the functions' group may connect to any address. */
 function openPorts({ stack }: Parts): unknown[] {

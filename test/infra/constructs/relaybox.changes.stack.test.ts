@@ -26,8 +26,6 @@ import {
 import { master, startRdsLike } from '../../support/rds-like.ts';
 import { serveSecrets } from '../../support/secrets-manager.ts';
 
-vi.setConfig({ testTimeout: 300_000 });
-
 const server = await startRdsLike();
 afterAll(() => closeConnections().finally(server.stop));
 

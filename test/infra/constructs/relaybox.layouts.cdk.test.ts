@@ -15,8 +15,6 @@ import { Destination, Relaybox, type RelayboxProps } from '../../../infra/index.
 import { databaseIn, env, newStack } from '../../support/infra/findings.ts';
 import { inline as code } from '../../support/infra/inline.ts';
 
-vi.setConfig({ testTimeout: 120_000 });
-
 function relayboxIn(stack: Stack, props: Partial<RelayboxProps> = {}): Relaybox {
   const database = databaseIn(stack);
   const relaybox = new Relaybox(stack, 'Relaybox', {

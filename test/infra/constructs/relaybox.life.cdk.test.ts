@@ -8,14 +8,12 @@ import {
   Stack,
 } from 'aws-cdk-lib';
 import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { flatten } from '../../../infra/facts/template.ts';
 import { Database, Destination, Relaybox } from '../../../infra/index.ts';
 import { inline } from '../../support/infra/inline.ts';
 import { hostedDatabase, onPausingCluster } from '../../support/infra/kinds.ts';
 import { theApp } from '../../support/infra/the-app.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const appWith = (settings: object) =>
   theApp(

@@ -1,9 +1,7 @@
 import * as iam from 'aws-cdk-lib/aws-iam';
 import { AwsSolutionsChecks } from 'cdk-nag';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { type Statement, secured, statementsByRole } from '../../support/infra/secured-app.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 /** Actions without resource-level permissions, or whose resource does not exist yet. */
 const withoutArn = new Set([

@@ -10,7 +10,7 @@ import {
   aws_sqs as sqs,
 } from 'aws-cdk-lib';
 import { Match, Template } from 'aws-cdk-lib/assertions';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { flatten } from '../../../infra/facts/template.ts';
 import { Database, Destination, Engine, Relaybox } from '../../../infra/index.ts';
 import { inboxWakers } from '../../../shared/lambda/runtime/wake.ts';
@@ -20,8 +20,6 @@ import { databaseIn, env, newStack } from '../../support/infra/findings.ts';
 import { inline as code } from '../../support/infra/inline.ts';
 import { statementsByRole } from '../../support/infra/secured-app.ts';
 import { theApp } from '../../support/infra/the-app.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 /** The variables of the function with this logical id prefix. References become their names. */
 function variablesOf(template: Template, prefix: string): Record<string, string> {

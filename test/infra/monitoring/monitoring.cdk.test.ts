@@ -6,8 +6,6 @@ import { essentialMetrics } from '../../../shared/core/telemetry.ts';
 import { lambdaTelemetry } from '../../../shared/lambda/runtime/telemetry.ts';
 import { alarmsOf, bodyOf, monitored, textOf, widgetsOf } from '../../support/infra/monitoring-parts.ts';
 
-vi.setConfig({ testTimeout: 120_000 });
-
 /** A document's headings as GitHub anchors. */
 function anchorsOf(path: string): string[] {
   return readFileSync(path, 'utf8')

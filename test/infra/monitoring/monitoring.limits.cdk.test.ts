@@ -1,12 +1,10 @@
 import { Duration, Lazy } from 'aws-cdk-lib';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { variablesOf } from '../../../infra/constructs/environment.ts';
 import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { part, relayboxIn } from '../../support/infra/checked-app.ts';
 import { inline as code } from '../../support/infra/inline.ts';
 import { alarmsOf, monitored, textOf } from '../../support/infra/monitoring-parts.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const token = Lazy.number({ produce: () => 60 });
 

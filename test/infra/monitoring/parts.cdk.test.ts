@@ -1,13 +1,11 @@
 import { Annotations } from 'aws-cdk-lib';
 
 import { type ITopic, Topic } from 'aws-cdk-lib/aws-sns';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { Relaybox, RelayboxProps } from '../../../infra/index.ts';
 import { part, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
 import { secured } from '../../support/infra/secured-app.ts';
 import { existingDatabase, theApp } from '../../support/infra/the-app.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const { template: of, relaybox } = secured({ monitoring: 'full' });
 const template = of();

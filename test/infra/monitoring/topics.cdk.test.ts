@@ -10,15 +10,13 @@ import {
   Tags,
 } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { resourceCount } from '../../../infra/facts/template.ts';
 import { Destination, Relaybox } from '../../../infra/index.ts';
 import { pagesOf } from '../../support/infra/alarm-evaluator.ts';
 import { synthProblems } from '../../support/infra/checked-app.ts';
 import { databaseIn, env, newStack } from '../../support/infra/findings.ts';
 import { alarmsOf, bodyOf, type TemplateAlarm, textOf } from '../../support/infra/monitoring-parts.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const METRIC = 'NumberOfNotificationsFilteredOut-InvalidAttributes';
 

@@ -1,10 +1,8 @@
 import { Template } from 'aws-cdk-lib/assertions';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { answerOn, databaseIn, findings } from '../../support/infra/findings.ts';
 import { addHandlers, addSmallSystem } from '../../support/infra/systems.ts';
 import { theApp } from '../../support/infra/the-app.ts';
-
-vi.setConfig({ testTimeout: 240_000 });
 
 const inboxes = [{ source: 'payments' }];
 

@@ -3,10 +3,8 @@ import { Validations } from 'aws-cdk-lib';
 import { Match, Template } from 'aws-cdk-lib/assertions';
 import { Queue } from 'aws-cdk-lib/aws-sqs';
 import { AwsSolutionsChecks, HIPAASecurityChecks, NIST80053R5Checks, PCIDSS321Checks } from 'cdk-nag';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { existingDatabase, existingVpc, theApp } from '../../support/infra/the-app.ts';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const example = { 'relaybox:example': true };
 const variants: [string, Record<string, unknown>][] = [

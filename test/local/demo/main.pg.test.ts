@@ -5,9 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { afterAll, describe, expect, inject, it, vi } from 'vitest';
-
-vi.setConfig({ testTimeout: 300_000 });
+import { afterAll, describe, expect, inject, it } from 'vitest';
 
 const main = fileURLToPath(new URL('../../../local/demo/main.ts', import.meta.url));
 

@@ -21,8 +21,6 @@ import { tcpProxy } from '../../support/tcp-proxy.ts';
 import { useLocalCredentials } from '../../support/topics.ts';
 import { until } from '../../support/until.ts';
 
-vi.setConfig({ testTimeout: 300_000 });
-
 const { startHandlers, startIngest, startMaintain, startRelay } =
   engine.name === 'postgres'
     ? await import('../../../shared/host/postgres.ts')

@@ -121,7 +121,7 @@ async function overrunMs(
   return finished ? undefined : overrun;
 }
 
-describe.each(kinds)('%s ends within 200 ms of its deadline', { timeout: 180_000 }, (kind) => {
+describe.each(kinds)('%s ends within 200 ms of its deadline', (kind) => {
   test('whichever request the database leaves unanswered, with the brokers silent from then on', async () => {
     for (let request = 1; ; request += strides[kind] ?? 1) {
       const { database, broker, settings, close } = await arrange();
@@ -180,5 +180,4 @@ test.each<[Kind, string, number, string?]>([
       expect.soft(overrun, `request ${request}`).toBeLessThanOrEqual(phase === 'its wake' ? 0 : 200);
     }
   },
-  180_000,
 );

@@ -16,7 +16,6 @@ import { extract } from '../../support/guides.ts';
 import { useLocalCredentials } from '../../support/topics.ts';
 import { until } from '../../support/until.ts';
 
-vi.setConfig({ testTimeout: 60_000 });
 useLocalCredentials();
 const sqs = await startSqs();
 afterAll(() => sqs.stop());

@@ -57,7 +57,7 @@ test("the compiler's errors name each mistake", async () => {
   expect(errors).toEqual(
     source.match(/(?<=@ts-expect-error ).*/g)?.map((words) => expect.stringContaining(words)),
   );
-}, 120_000);
+});
 
 test('add warns about a payload that its schema accepts as given, but not as JSON', async () => {
   const warnings = watchWarnings();

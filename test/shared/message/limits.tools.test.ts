@@ -34,7 +34,6 @@ test.each(['x', '€'])(
       ],
     });
   },
-  120_000,
 );
 
 test('ingest sizes its statements by messages, and accepts a listed type despite a space', async () => {

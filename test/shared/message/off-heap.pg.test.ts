@@ -28,4 +28,4 @@ it('a call that waits for its turn keeps its long text off the heap, and stores 
     SELECT payload FROM outbox_messages UNION SELECT payload FROM inbox_messages
     UNION SELECT one FROM mails UNION SELECT list[1] FROM mails`);
   expect(rows).toEqual([{ payload: JSON.stringify({ html: '<p>Now only 10 €</p>'.repeat(2_500) }) }]);
-}, 180_000);
+});

@@ -162,7 +162,7 @@ describe('discard', () => {
     const { changed, refused } = await deciding.finally(() => frozen.release());
     expect(changed.map(({ id }) => id)).toEqual([free]);
     expect(refused).toEqual([{ id: stuck, reason: expect.stringContaining('try again') }]);
-  }, 20_000);
+  });
 });
 
 describe('pause', () => {

@@ -92,7 +92,7 @@ it('20,000 rows that no handler wants can be listed and discarded, and handled t
   );
   expect(stdout).toBe('20,000 discarded\n');
   expect(await db.rows('inbox', { state: 0 })).toMatchObject([{ message_type: 'order.placed' }]);
-}, 180_000);
+});
 
 it('a 900 KB field and control characters reach the terminal cut and escaped', async () => {
   const evil = 'a\u001b[2J\u009b1m\u202e\u2028\r';
@@ -121,7 +121,7 @@ it('a 900 KB field and control characters reach the terminal cut and escaped', a
   }
   // A pipe gets the payload exactly as it is.
   expect((await run('show', id, '--payload')).stdout.endsWith(`\n${evil}\n`)).toBe(true);
-}, 90_000);
+});
 
 it
   .skipIf(process.platform === 'win32')

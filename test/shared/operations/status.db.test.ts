@@ -39,7 +39,7 @@ beforeAll(async () => {
   await db.inbox.markFailed([{ message: keyed, reason: 'it threw', retryInSeconds: undefined }], {
     onFailedKey: 'block',
   });
-}, 60_000);
+});
 afterAll(() => db.drop());
 
 const brief = (lane: LaneStatus): unknown => ({

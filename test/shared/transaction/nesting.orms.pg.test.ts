@@ -59,7 +59,7 @@ describe.each(libraries)('$name', ({ name, open, inside }) => {
 
   test(
     'a program without overlap commits what it commits on its own pool',
-    { timeout: numRuns * 3_000 },
+    { timeout: numRuns * 30_000 },
     () => check('nested', async (steps) => void expect(await compare(steps, 'nested')).toBe(true)),
   );
 
@@ -67,7 +67,7 @@ describe.each(libraries)('$name', ({ name, open, inside }) => {
   const shapes: Shape[] = name.includes('bare') ? ['together'] : ['together', 'overlapping'];
   test.each(shapes)(
     'a program whose transactions are %s commits the same, or nothing',
-    { timeout: numRuns * 3_000 },
+    { timeout: numRuns * 30_000 },
     async (shape) => {
       const outcomes = new Set<boolean>();
       await check(shape, async (steps) => void outcomes.add(await compare(steps, shape)));

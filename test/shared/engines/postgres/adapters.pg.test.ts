@@ -209,19 +209,15 @@ for (const { name, inside } of libraries) {
 test.each([
   [6, six],
   [7, seven],
-])(
-  'fromPrisma compiles with a Prisma %i transaction, and not with its client',
-  async (_, { folder }) => {
-    await writeFile(
-      `${folder}/use.ts`,
-      `import { fromPrisma } from ${JSON.stringify(resolve('shared/engines/postgres/adapters.ts'))};
+])('fromPrisma compiles with a Prisma %i transaction, and not with its client', async (_, { folder }) => {
+  await writeFile(
+    `${folder}/use.ts`,
+    `import { fromPrisma } from ${JSON.stringify(resolve('shared/engines/postgres/adapters.ts'))};
     declare const prisma: import('./generated/client.ts').PrismaClient;
     await prisma.$transaction(async (tx) => fromPrisma(tx));
     await prisma.$extends({}).$transaction(async (tx) => fromPrisma(tx));
     // @ts-expect-error
     fromPrisma(prisma);`,
-    );
-    expect(await compile(`${folder}/use.ts`)).toBe('');
-  },
-  120_000,
-);
+  );
+  expect(await compile(`${folder}/use.ts`)).toBe('');
+});

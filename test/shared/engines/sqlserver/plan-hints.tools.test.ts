@@ -87,7 +87,7 @@ describe('a server that finds no plan', () => {
     expect(await survey('off')).toEqual([]);
   });
 
-  it('makes the command line name its option, which helps', { timeout: 60_000 }, async () => {
+  it('makes the command line name its option, which helps', async () => {
     const status = ['status', '--url', await start()];
     expect(await cli(status)).toMatchObject({ code: 1, stderr: expect.stringContaining('--plan-hints') });
     expect(await cli([...status, '--plan-hints', 'off'])).toMatchObject({ code: 0 });

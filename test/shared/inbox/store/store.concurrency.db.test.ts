@@ -89,7 +89,7 @@ test('hammered from all sides, no message is stranded, doubled, or beside anothe
     const begun = own.filter((effect) => effect.endsWith('begins'));
     expect(own).toEqual(begun.flatMap((effect) => [effect, effect.replace('begins', 'ends')]));
   }
-}, 60_000);
+});
 
 /** Slows ingest down just after its insert, which is when a careless settle would lose a key. */
 async function dawdleInIngest(): Promise<void> {

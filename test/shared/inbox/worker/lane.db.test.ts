@@ -50,7 +50,7 @@ test('a free slot works through the backlog of every type while one message hang
   const run = besideSlow();
   expect((await handled(60)).sort()).toEqual(many.sort());
   expect(await run.finish()).toMatchObject({ handled: 61, workLeft: false });
-}, 30_000);
+});
 
 test('a message that arrives while another hangs does not wait for it', async () => {
   await ingest(['slow']);
@@ -59,7 +59,7 @@ test('a message that arrives while another hangs does not wait for it', async ()
   await ingest(['late'], 'b');
   expect(await handled(1)).toEqual(['late']);
   await run.finish();
-}, 30_000);
+});
 
 test('an outage is stored, and ends, while another message of its claim hangs', async () => {
   await ingest(['slow', 'calls']);
@@ -75,7 +75,7 @@ test('an outage is stored, and ends, while another message of its claim hangs', 
   down = false;
   expect(await handled(1)).toEqual(['calls']);
   await run.finish();
-}, 45_000);
+});
 
 test('a message that lost its lease is given back while others run, and then runs alone', async () => {
   await ingest(['suspect'], 'b');
@@ -92,7 +92,7 @@ test('a message that lost its lease is given back while others run, and then run
   );
   expect(await run.finish()).toMatchObject({ handled: 2, released: 1 });
   expect(await db.effects.all()).toEqual(['slow', 'suspect']);
-}, 30_000);
+});
 
 test('a message is not started if the slowest one of an earlier run would not fit', async () => {
   await ingest(['slow']);
@@ -107,7 +107,7 @@ test('a message is not started if the slowest one of an earlier run would not fi
   await new Promise((resolve) => setTimeout(resolve, 2_500));
   expect(await db.count('inbox', { external_message_id: 'late', state: 0 })).toBe(1);
   await run.finish();
-}, 30_000);
+});
 
 test('a message that the end of the invocation interrupts is not started again in it', async () => {
   await ingest(['quick', 'hangs']);
@@ -156,7 +156,7 @@ test('a probe that fails keeps its type unavailable, also if an older message ha
   await ingest(['probe']);
   await run;
   expect(await db.rows('inboxLanes')).toMatchObject([{ failures: 2 }]);
-}, 30_000);
+});
 
 test.each([
   { batchMs: 10, ahead: true },

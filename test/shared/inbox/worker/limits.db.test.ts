@@ -180,7 +180,7 @@ describe('rate', () => {
     expect(() => inboxHandler({ ...options, rate: rate as never }, pass)).toThrow(ConfigurationError);
   });
 
-  test('no window holds more than max starts of two instances', { timeout: 60_000 }, async () => {
+  test('no window holds more than max starts of two instances', async () => {
     await receive(30);
     await receive(12, { partitionKey: 'k' });
     const rate = { max: 7, perSeconds: 0.4 };

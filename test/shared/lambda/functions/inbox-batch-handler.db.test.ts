@@ -189,43 +189,39 @@ describe('a bad message fails alone', () => {
     expect(await unfinished()).toEqual([{ external_message_id: 'm1', state: 3, retry_count: 1 }]);
     expect((await db.effects.all()).sort()).toEqual(['m0', 'm2', 'm3', 'm4', 'm5']);
     expect(new Set(attempts.values())).toEqual(new Set([1]));
-  }, 60_000);
+  });
 
   test.each([
     ['no half can start', 100],
     ['a half is interrupted', 1_200],
-  ])(
-    'if it throws so late that %s',
-    async (_, lateMs) => {
-      await ingest(ids(4));
-      let leftMs = 0;
-      const slowly = async (names: string[], { signal }) => {
-        if (!names.includes('m0')) return;
-        if (leftMs === lateMs) await once(signal, 'abort');
-        leftMs = signal.aborted ? 0 : lateMs;
-        throw new Error('The service did not answer');
-      };
-      const { bind } = handlingOn(db);
-      const handler = (messages, context) =>
-        slowly(
-          messages.map(({ id }) => id),
-          context,
-        );
-      const deadline = { remainingMs: () => leftMs };
-      const options = { ...defaults, store: db.inbox, maxRetries: 0, deadline, marginMs: 0 };
-      for (let runs = 0; runs < 3; runs++) {
-        leftMs = 60_000;
-        await handleDue({
-          ...options,
-          batched: true,
-          handler: bind(handler),
-          remembered: { slowestMs: 200 },
-        });
-      }
-      expect(await unfinished()).toEqual([{ external_message_id: 'm0', state: 3, retry_count: 1 }]);
-    },
-    30_000,
-  );
+  ])('if it throws so late that %s', async (_, lateMs) => {
+    await ingest(ids(4));
+    let leftMs = 0;
+    const slowly = async (names: string[], { signal }) => {
+      if (!names.includes('m0')) return;
+      if (leftMs === lateMs) await once(signal, 'abort');
+      leftMs = signal.aborted ? 0 : lateMs;
+      throw new Error('The service did not answer');
+    };
+    const { bind } = handlingOn(db);
+    const handler = (messages, context) =>
+      slowly(
+        messages.map(({ id }) => id),
+        context,
+      );
+    const deadline = { remainingMs: () => leftMs };
+    const options = { ...defaults, store: db.inbox, maxRetries: 0, deadline, marginMs: 0 };
+    for (let runs = 0; runs < 3; runs++) {
+      leftMs = 60_000;
+      await handleDue({
+        ...options,
+        batched: true,
+        handler: bind(handler),
+        remembered: { slowestMs: 200 },
+      });
+    }
+    expect(await unfinished()).toEqual([{ external_message_id: 'm0', state: 3, retry_count: 1 }]);
+  });
 
   test('if it hangs in a batch that started late', async () => {
     await ingest(['first']);
@@ -353,5 +349,5 @@ describe('a batch with keys', () => {
     });
     while ((await unfinished()).length > 0) await Promise.all([handler({}), handler({})]);
     expect(Object.groupBy(await db.effects.all(), keyOf)).toEqual(Object.groupBy(names, keyOf));
-  }, 60_000);
+  });
 });

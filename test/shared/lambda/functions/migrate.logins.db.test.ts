@@ -46,9 +46,7 @@ async function canWrite(name: string, secret = password): Promise<boolean> {
   );
 }
 
-test('every function works with the login that the migrate function creates for it', {
-  timeout: 120_000,
-}, async () => {
+test('every function works with the login that the migrate function creates for it', async () => {
   await deploy(workers.map((worker) => ({ for: [worker], secretArn: worker })));
   await tour(db, (worker) => urlAs(db.url, userOf(worker), password));
 });

@@ -87,7 +87,7 @@ it("rolls back at the invocation's end, although the work is still running", asy
   );
   await expect(done).rejects.toThrow(TransactionError);
   expect(await db.effects.all()).toEqual(['warm']);
-}, 30_000);
+});
 
 it('shares one pool between calls with separate options', async () => {
   const connect = vi.spyOn(lambdaEngine, 'connect');

@@ -245,7 +245,7 @@ it('refuses to join, and commits nothing, in work that its time limit has cut of
   );
   await expect(done).rejects.toThrow(TransactionError);
   expect(await db.effects.all()).toEqual(['warm']);
-}, 30_000);
+});
 
 it('refuses a parallel branch that asks to join after another branch has failed the transaction', async () => {
   const gate = Promise.withResolvers<void>();

@@ -75,7 +75,7 @@ async function init(file: string, env: NodeJS.ProcessEnv) {
   return JSON.parse(stdout);
 }
 
-describe('by the end of init', { timeout: 60_000 }, () => {
+describe('by the end of init', () => {
   test.each(Object.keys(FUNCTIONS) as (keyof typeof FUNCTIONS)[])(
     '%s has its roots and its SQS client, without a connection, a timer or undici',
     async (name) => {

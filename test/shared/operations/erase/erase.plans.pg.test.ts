@@ -39,7 +39,6 @@ async function buffersPerMessage(box: Box, size: number): Promise<number> {
 
 it.for(['inbox', 'outbox'] as const)(
   'erasing 100,000 messages of the %s costs at most 1.5 times as much per message as 10,000, beside live traffic',
-  { timeout: 300_000 },
   async (box) => {
     const [small, large] = [await buffersPerMessage(box, 10_000), await buffersPerMessage(box, 100_000)];
     expect(large).toBeLessThan(1.5 * small);
@@ -69,9 +68,7 @@ it.for(['inbox', 'outbox'] as const)('"since" leaves the older history of the %s
   expect(large).toBeLessThan(2 * small);
 });
 
-it('"since" still finds every match when its period is too large to narrow', {
-  timeout: 300_000,
-}, async () => {
+it('"since" still finds every match when its period is too large to narrow', async () => {
   const earlier = { state: '2', processed_at_utc: "now() - interval '1 minute'" };
   // The job fails unless it erases the key's three messages, which come last in the index of end times.
   expect(await buffersOfLastHour('outbox', rows('outbox', 100_001, earlier))).toBeGreaterThan(0);

@@ -60,7 +60,6 @@ async function buffersPerMessage(box: Box, size: number): Promise<number> {
 
 it.for(['inbox', 'outbox'] as const)(
   'a replay of 100,000 messages in the %s costs at most 1.5 times as much per message as one of 10,000',
-  { timeout: 300_000 },
   async (box) => {
     const [small, large] = [await buffersPerMessage(box, 10_000), await buffersPerMessage(box, 100_000)];
     expect(large, `${small} buffers per message at 10,000`).toBeLessThanOrEqual(1.5 * small);

@@ -36,7 +36,7 @@ test('the functions and connect() work even if the application sets pg.defaults.
   expect((await database.query('SELECT $1::int AS n', [200])).rows).toEqual([{ n: 200 }]);
   const own = await database.withClient((client) => client.query('SELECT $1::int', [1]));
   expect(own.fields[0].format).toBe('binary');
-}, 120_000);
+});
 
 test.each(['its options', 'pg.defaults'])('a pool that is binary by %s is refused by name', async (by) => {
   pg.defaults.binary = by === 'pg.defaults';

@@ -125,7 +125,7 @@ test.each(quietTimes)(
   },
 );
 
-test('the largest batches of a few keys can be claimed', { timeout: 120_000 }, async () => {
+test('the largest batches of a few keys can be claimed', async () => {
   const { analyse, database, inbox } = await warmFunction();
   const request = claimRequest({ limit: 30_000, perKey: 10_000, maxBytes: 1_000_000 });
   await analyse();

@@ -54,7 +54,7 @@ test('behind a proxy, nothing pins but an insert that numbers its own rows', asy
   expect([...sent].filter((text) => PINS.test(text) || Buffer.byteLength(text) > 16_000)).toEqual([]);
   expect([...sent].filter((text) => /[ .]nextval\(/.test(text) && !text.includes('INSERT INTO'))).toEqual([]);
   expect(warnings).toEqual([]);
-}, 120_000);
+});
 
 test('a statement still commits on its own, and a failed one leaves its connection usable', async () => {
   const database = connect({ url }, { max: 1 });

@@ -20,8 +20,6 @@ import { errorWith } from '../../../../support/errors.ts';
 import { legacySchema } from '../../../../support/legacy-schema.ts';
 import { plantOverloads } from '../../../../support/overloads.ts';
 
-vi.setConfig({ testTimeout: 120_000 });
-
 // The victim has the default search path. The test's own connections are kept away from the overloads.
 const db = await postgres.createDatabase({ searchPath: 'pg_catalog' });
 const admin = await new pg.Client(db.url).connect();

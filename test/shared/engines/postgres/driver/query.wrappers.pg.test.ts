@@ -22,8 +22,6 @@ import { postgres } from '../../../../support/engine/postgres.ts';
 import { tour } from '../../../../support/engine/tour.ts';
 import { claimRequest, inboxRow, limits } from '../../../../support/inbox-rows.ts';
 
-vi.setConfig({ testTimeout: 120_000 });
-
 const db = await postgres.createDatabase();
 beforeEach(() => db.clear());
 afterEach(() => closeConnections().then(() => vi.restoreAllMocks()));

@@ -42,7 +42,7 @@ async function play({ fill, jobs, snapshot }: Scene, size: number): Promise<numb
   }
 }
 
-it.for(scenes)('cost grows no faster than the job: $name', { timeout: 300_000 }, async (scene) => {
+it.for(scenes)('cost grows no faster than the job: $name', async (scene) => {
   const [small, large] = [await play(scene, scene.size), await play(scene, 10 * scene.size)];
   for (const [at, [name, [growth]]] of Object.entries(scene.jobs).entries()) {
     const most = MOST[growth] * Math.max(NOISE, small[at] ?? 0);

@@ -13,4 +13,4 @@ test('a record that maps to the limit is stored within a 256 MB heap, also with 
     'SELECT state, length(payload), right(payload, 4) AS tail FROM inbox_messages',
   );
   expect(rows).toEqual(Array(74).fill({ state: 0, length: 900_005, tail: 'x€"]' }));
-}, 120_000);
+});

@@ -8,5 +8,5 @@ describe('the inbox store on PostgreSQL keeps the contract, under odd settings',
   const db = await engine.createDatabase({ settings: oddSettings, timezone: 'America/St_Johns' });
   afterAll(() => db.drop());
 
-  for (const { name, run } of inboxStoreContract(inboxHarnessOn(db))) it(name, run, 60_000);
+  for (const { name, run } of inboxStoreContract(inboxHarnessOn(db))) it(name, run);
 });

@@ -125,7 +125,7 @@ beforeAll(async () => {
     `INSERT INTO inbox_keys (consumer, source, partition_key, head_sequence, head_type) SELECT '', 'shop', 'other' || n, n, 'other' FROM generate_series(1, 10000) n`,
   );
   await admin.query('VACUUM ANALYZE inbox_messages, inbox_keys, inbox_lanes');
-}, 120_000);
+});
 
 test('claims are heap-only updates: no index is written', async () => {
   // A new connection, so its counters start at zero.
@@ -174,7 +174,7 @@ describe('a claim’s cost does not depend on what is not due', () => {
       }
       await admin.query('VACUUM ANALYZE inbox_messages, inbox_keys');
     }
-  }, 120_000);
+  });
 
   test('no statement reads a table from end to end', async () => {
     const rows = Array.from({ length: 100 }, (_, n) => ({

@@ -67,7 +67,7 @@ it('status reads partial indexes only: 200,000 rows of history cost no page', as
     expect(used.filter((name) => /_(pkey|ended|identity)$/.test(name))).toEqual([]);
     expect(Number(plan['Shared Hit Blocks']) + Number(plan['Shared Read Blocks'])).toBeLessThan(1000);
   }
-}, 60_000);
+});
 
 it('loose scans stay one probe per step while the statistics know nothing of a flood', async () => {
   const fresh = await createMigratedDatabase();

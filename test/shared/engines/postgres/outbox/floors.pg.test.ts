@@ -44,7 +44,7 @@ beforeAll(async () => {
     'error',
     () => undefined,
   );
-}, 120_000);
+});
 afterAll(async () => {
   await Promise.all([pool.end(), relay.end()]);
   await server.stop();

@@ -8,5 +8,5 @@ describe('the outbox store on PostgreSQL keeps the contract, under odd settings'
   const db = await engine.createDatabase({ settings: oddSettings, timezone: 'Asia/Kolkata' });
   afterAll(() => db.drop());
 
-  for (const { name, run } of outboxStoreContract(outboxHarnessOn(db))) it(name, run, 60_000);
+  for (const { name, run } of outboxStoreContract(outboxHarnessOn(db))) it(name, run);
 });

@@ -40,7 +40,7 @@ beforeAll(async () => {
   await insert({ count: 200, lane: 'orders', key: "'k' || i % 20" });
   await insert({ count: 50, lane: 'orders', next: "now() + interval '1 hour'" });
   await admin.query(`VACUUM ANALYZE ${names.outbox}`);
-}, 120_000);
+});
 
 interface Rows {
   readonly count: number;
@@ -205,7 +205,7 @@ describe('promise 7: blocked messages do not slow down due ones', () => {
     console.info('a read without and with blocked keys', twin, mixed);
     expect([twin.messages, mixed.messages]).toEqual([100, 100]);
     expect(mixed.buffers).toBeLessThanOrEqual(1.2 * twin.buffers);
-  }, 120_000);
+  });
 
   it('listing the lanes takes a few hundred steps, however much waits in them', async () => {
     expect(await waysToRows(() => store.survey())).toEqual(['claimed', 'ready', 'waiting']);

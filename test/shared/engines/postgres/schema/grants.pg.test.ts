@@ -15,8 +15,6 @@ import { postgres } from '../../../../support/engine/postgres.ts';
 import { everyFunction, order, settingsAt, tour } from '../../../../support/engine/tour.ts';
 import { daysAgo } from '../../../../support/engine/values.ts';
 
-vi.setConfig({ testTimeout: 120_000 });
-
 const db = await postgres.createDatabase();
 const admin = await new pg.Client(db.url).connect();
 const names = postgresNames();

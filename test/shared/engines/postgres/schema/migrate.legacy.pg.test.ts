@@ -44,7 +44,7 @@ beforeAll(async () => {
   report = await migrate(db.pool, names);
   migrating = false;
   await writing;
-}, 120_000);
+});
 afterAll(() => db.drop());
 
 /** The columns that the .NET package knows, and no others. */
