@@ -6,7 +6,10 @@ import { button, enter, inspect, see, tabTo, watchedBrowser } from './browser.ts
 
 const db = await engine.createDatabase();
 await badNight(db);
-const running = await startConsoleProcess(['--url', db.url, '--by', 'ada']);
+// The console counts for only 15 seconds, so with a running clock its totals would depend on the machine's speed.
+const running = await startConsoleProcess(['--url', db.url, '--by', 'ada'], {
+  NODE_OPTIONS: `--import ${new URL('stopped-clock.ts', import.meta.url).href}`,
+});
 const browser = await watchedBrowser();
 afterAll(async () => {
   await running.stop();
