@@ -3,6 +3,7 @@ import { delimiter, join } from 'node:path';
 import axe from 'axe-core';
 import { type BrowserContext, chromium, type Locator, type Page } from 'playwright-core';
 import { afterAll, afterEach, expect, inject } from 'vitest';
+import { patience } from '../support/patience.ts';
 
 declare module 'vitest' {
   export interface ProvidedContext {
@@ -33,7 +34,8 @@ export async function watchedBrowser(): Promise<BrowserContext> {
     timezoneId: 'Asia/Kolkata',
     permissions: ['clipboard-read', 'clipboard-write'],
   });
-  context.setDefaultTimeout(90_000);
+  // A wait ends before its test does, so that the error names the missing element.
+  context.setDefaultTimeout(patience.testTimeout / 2);
   const faults: string[] = [];
   await context.exposeFunction('reportFault', (fault: string) => faults.push(fault));
   await context.addInitScript(

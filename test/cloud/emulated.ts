@@ -32,7 +32,7 @@ export async function openEmulator(cleanups: (() => unknown)[]): Promise<Stage> 
     databaseTls: 'false',
   };
   const log = () => emulator.log().split('\n').slice(-80).join('\n');
-  return { place: 'emulator', aws, stackName: 'RelayboxTest', settings, limitMinutes: 5, database, log };
+  return { place: 'emulator', aws, stackName: 'RelayboxTest', settings, limitMinutes: 15, database, log };
 }
 
 /** Returns the secret's ARN. */

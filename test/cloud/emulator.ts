@@ -50,7 +50,7 @@ export async function startEmulator(endpoint: string | undefined): Promise<Emula
     },
   };
   try {
-    await until('MiniStack answers', 60, async () => {
+    await until('MiniStack answers', 300, async () => {
       if (child.exitCode !== null) throw new Error(`MiniStack failed to start:\n${emulator.log()}`);
       return await answers(`${ours}/_ministack/health`);
     });

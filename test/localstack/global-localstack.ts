@@ -34,7 +34,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
       log += chunk;
     });
   }
-  await until('LocalStack is ready', 180, async () => {
+  await until('LocalStack is ready', 300, async () => {
     if (child.exitCode !== null) throw new Error(`LocalStack failed to start:\n${log}`);
     return /^Ready\.$/m.test(log) || undefined;
   });

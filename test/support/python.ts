@@ -13,7 +13,7 @@ export function pythonEnvironment(name: string, requirements: string, python = '
   // Two suites may install at once. Each fills a folder of its own, and links it when it is complete.
   const own = `${venv}-${randomUUID()}`;
   const run = (file: string, ...args: readonly string[]) =>
-    execFileSync(file, args, { stdio: ['ignore', 'inherit', 'inherit'], timeout: 300_000 });
+    execFileSync(file, args, { stdio: ['ignore', 'inherit', 'inherit'], timeout: 900_000 });
   try {
     run(python, '-m', 'venv', own);
     run(join(own, 'bin/python'), '-m', 'pip', 'install', '--quiet', '--requirement', requirements);

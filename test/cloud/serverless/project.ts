@@ -26,7 +26,7 @@ function installOsls(): string {
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted) return folder;
   cpSync(pinned, folder, { recursive: true });
   const flags = ['--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline'];
-  execFileSync('npm', ['ci', '--prefix', folder, ...flags], { cwd: folder, timeout: 300_000 });
+  execFileSync('npm', ['ci', '--prefix', folder, ...flags], { cwd: folder, timeout: 900_000 });
   writeFileSync(stamp, wanted);
   return folder;
 }
