@@ -68,6 +68,7 @@ export const acceptedInApi: Accepted = {
     [/ defineMessages is gone or/, GENERIC],
     [/ TestRelaybox refuses/, ONLY_TYPE],
   ],
+  '0.8.0': [[/ defineMessages is gone or/, GENERIC]],
 };
 
 export const acceptedInCli: Accepted = {
