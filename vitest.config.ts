@@ -1,13 +1,26 @@
 import { defineConfig } from 'vitest/config';
-import { onSqlServer, projectsOf, slowFiles, testFiles } from './test/support/projects.ts';
+import { parseCLI } from 'vitest/node';
+import { onSqlServer, projectsOf, testFiles } from './test/support/projects.ts';
+import { isIn, isTier, type Tier, tierOf } from './test/support/tiers.ts';
 
-/** `npm test` runs the default mode, and `npm run test:slow` the mode `slow`. Each file is in one of them. */
+function projectsOfTier(tier: Tier) {
+  const files = testFiles.filter((file) => tierOf(file) === tier);
+  if (tier === 'fast') return projectsOf(files);
+  // `npm run test:isolation` runs the rest of that folder, because one of its files would outlast all others.
+  const projects = projectsOf(files.filter((file) => !isIn(['isolation'], file)));
+  return tier === 'slowest' ? [...projects, onSqlServer] : projects;
+}
+
+/** `--mode` names a tier. Without it, Vitest runs the first tier, or the named files of any tier. */
+function projectsOfMode(mode: string) {
+  if (isTier(mode)) return projectsOfTier(mode);
+  const { filter } = parseCLI(['vitest', ...process.argv.slice(2)], { allowUnknownOptions: true });
+  return filter.length > 0 ? projectsOf(testFiles) : projectsOfTier('fast');
+}
+
 export default defineConfig(({ mode }) => ({
   test: {
-    projects:
-      mode === 'slow'
-        ? [...projectsOf(slowFiles), onSqlServer]
-        : projectsOf(testFiles.filter((file) => !slowFiles.includes(file))),
+    projects: projectsOfMode(mode),
     // Otherwise a module that one project has loaded through Vitest is loaded twice in another.
     sharedViteServer: false,
     globalSetup: ['test/support/global-folder.ts'],

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path/posix';
 import { expect, test } from 'vitest';
 import { findPaths } from './paths.ts';
-import { SLOW, testFiles } from './projects.ts';
+import { testFiles } from './projects.ts';
 
 const MIRRORED = /^test\/(shared|cli|local|infra|scripts)\//;
 
@@ -17,10 +17,4 @@ test('a test’s path names the source file or folder that it tests', () => {
   const mirrored = testFiles.filter((file) => MIRRORED.test(file));
   expect(mirrored).toContain('test/shared/core/backoff.test.ts');
   expect(mirrored.filter((file) => findPaths(`${subjectOf(file)}{,.ts,.tsx,.js}`).length === 0)).toEqual([]);
-});
-
-test.each(SLOW)('the slow pattern %s matches test files, and only those', (pattern) => {
-  const files = findPaths(pattern);
-  expect(files).not.toEqual([]);
-  expect(testFiles).toEqual(expect.arrayContaining(files));
 });
