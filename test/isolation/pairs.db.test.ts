@@ -1,63 +1,13 @@
-/**
- * Two operations that can touch the same rows, with one stopped at each boundary between its statements, in the manner
- * of PostgreSQL's `isolationtester`. Each schedule must end like one in which no transactions overlap, without an
- * error, a deadlock or a message that waits for the sweep.
- */
 import { afterAll, test } from 'vitest';
-import { meet, operations } from './operations/index.ts';
-import { sample } from './sample.ts';
-import { type Pair, type Result, run, type Schedule, withEveryStop } from './schedule.ts';
-import { dropStages, onStage, type Stage } from './stage.ts';
-
-/** One request each, in turn. Two handlers only meet if both have claimed before either locks a key. */
-const IN_STEP = Array<number>(40).fill(1);
-
-/** An operator's command may refuse a row that is replaced under it. It changes nothing there, and says so. */
-const TRY_AGAIN = 'The message is locked, or its state has just changed';
-
-const pairs = operations.flatMap((one, place) =>
-  operations
-    .slice(place)
-    .filter((other) => meet(one, other))
-    .map((other): Pair => [one, other]),
-);
+import { FAST_PAIRS } from './fast-pairs.ts';
+import { faultsOf, nameOf, pairs } from './pairs.ts';
+import { dropStages, onStage } from './stage.ts';
 
 afterAll(dropStages);
 
-for (const pair of sample(pairs, 10)) {
-  test.concurrent(`${pair[0].name} beside ${pair[1].name}`, async ({ expect }) => {
+for (const pair of pairs) {
+  if (FAST_PAIRS.includes(nameOf(pair))) continue;
+  test.concurrent(nameOf(pair), async ({ expect }) => {
     expect(await onStage((stage) => faultsOf(stage, pair))).toEqual([]);
   });
-}
-
-async function faultsOf(stage: Stage, pair: Pair): Promise<string[]> {
-  const results: Result[] = [];
-  for (const first of pair[0] === pair[1] ? ([0] as const) : ([0, 1] as const)) {
-    results.push(...(await withEveryStop(stage, pair, { first, steps: [] })));
-    results.push(await run(stage, pair, { first, steps: IN_STEP }));
-  }
-  const odd = await withoutSerialOrder(stage, pair, results);
-  return [
-    ...results.flatMap(({ schedule, faults }) => faults.map((fault) => `${title(pair, schedule)}: ${fault}`)),
-    ...odd.map(({ schedule, outcome }) => `${title(pair, schedule)}: no serial order gives ${outcome}`),
-  ];
-}
-
-/** Most outcomes equal that of a stop between two transactions. For the others, this stops the second operation too. */
-async function withoutSerialOrder(stage: Stage, pair: Pair, results: readonly Result[]): Promise<Result[]> {
-  let odd = unlike(results, results).filter(({ outcome }) => !outcome.includes(TRY_AGAIN));
-  for (const { schedule, serial } of results) {
-    if (odd.length > 0 && serial && schedule.steps !== IN_STEP)
-      odd = unlike(odd, await withEveryStop(stage, pair, schedule));
-  }
-  return odd;
-}
-
-/** The results whose outcome none of the serial ones among `others` has. */
-function unlike(results: readonly Result[], others: readonly Result[]): Result[] {
-  return results.filter(({ outcome }) => !others.some((other) => other.serial && other.outcome === outcome));
-}
-
-function title(pair: Pair, { first, steps }: Schedule): string {
-  return `${pair[first].name}, ${steps === IN_STEP ? 'in step' : `stopped after request ${steps}`}`;
 }

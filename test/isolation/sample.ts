@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto';
+import { inject } from 'vitest';
 
 const SEED = 1;
 
-/** All cases under `npm run test:isolation`, and otherwise the same few each time. */
+/** All cases, except in `npm run test:sqlserver`, which only has time for a few. */
 export function sample<Case>(cases: readonly Case[], size: number): readonly Case[] {
-  if (process.env['RELAYBOX_ISOLATION'] === 'all') return cases;
+  if (inject('engine') === 'postgres' || process.env['RELAYBOX_ISOLATION'] === 'all') return cases;
   const lot = (one: Case) =>
     createHash('sha256')
       .update(`${SEED} ${cases.indexOf(one)}`)
