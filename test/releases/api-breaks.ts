@@ -22,17 +22,33 @@ export async function declare(folder: string): Promise<void> {
     writeFileSync(file, comparable(readFileSync(file, 'utf8')));
 }
 
-/** What a program that was written against `recorded` can no longer do with the declarations in `folder`. */
-export async function apiBreaks(recorded: string, folder: string): Promise<string[]> {
-  const { checks, rest } = apiChecks(recorded, entriesOf('.'));
-  const file = join(folder, 'checks.mts');
-  writeFileSync(file, [...checks.map(({ code }) => code), rest].join('\n'));
+/**
+ * For each recorded API, what a program that was written against it can no longer do with the declarations in
+ * `folder`. One compiler on one thread checks them all, so that it reads the CDK's types only once.
+ */
+export async function apiBreaks(recorded: readonly string[], folder: string): Promise<string[][]> {
+  const programs = recorded.map((api, place) => {
+    const { checks, rest } = apiChecks(api, entriesOf('.'));
+    const name = `checks-${place}.mts`;
+    writeFileSync(join(folder, name), [...checks.map(({ code }) => code), rest].join('\n'));
+    return { name, checks };
+  });
   const flags =
-    '--ignoreConfig --noEmit --strict --skipLibCheck --noErrorTruncation --module nodenext --types node';
-  const errors = (await tsc(...flags.split(' '), file)).split('\n').filter((line) => /^\S/.test(line));
+    '--ignoreConfig --noEmit --strict --skipLibCheck --noErrorTruncation --module nodenext --types node --singleThreaded';
+  const output = await tsc(...flags.split(' '), ...programs.map(({ name }) => join(folder, name)));
+  const errors = output.split('\n').filter((line) => /^\S/.test(line));
+  return programs.map(({ name, checks }) => breaksIn(name, checks, errors));
+}
+
+function breaksIn(
+  name: string,
+  checks: ReturnType<typeof apiChecks>['checks'],
+  errors: readonly string[],
+): string[] {
   const breaks = errors.flatMap((error) => {
-    const line = /checks\.mts\((\d+),/.exec(error)?.[1];
+    const [, file, line] = /(checks-\d+\.mts)\((\d+),/.exec(error) ?? [];
     if (!line) throw new Error(error);
+    if (file !== name) return [];
     // Past the checks, errors only repeat them: an old class no longer fits today's base class.
     const check = checks[Number(line) - 1];
     if (!check) return [];

@@ -7,12 +7,15 @@ import { recorded, releases } from './releases.ts';
 
 mkdirSync('.local', { recursive: true });
 const folder = mkdtempSync(resolve('.local/api-'));
-beforeAll(() => declare(folder));
+let breaks: string[][];
+beforeAll(async () => {
+  await declare(folder);
+  breaks = await apiBreaks(releases.map((release) => recorded(release, 'api.d.ts')), folder);
+});
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-test.each(releases)('a program that was written for $version still compiles', async (release) => {
-  const breaks = await apiBreaks(recorded(release, 'api.d.ts'), folder);
-  expect(unaccepted(breaks, acceptedInApi[release.version])).toEqual([]);
+test.each(releases)('a program that was written for $version still compiles', (release) => {
+  expect(unaccepted(breaks[releases.indexOf(release)], acceptedInApi[release.version])).toEqual([]);
 });
 
 test('the guard notices each kind of break, and accepts additions', async () => {
@@ -36,7 +39,7 @@ declare class Rejected {
 declare function backoffSeconds(): number;
 declare function newId(): number;
 `;
-  expect((await apiBreaks(imagined, folder)).sort()).toEqual([
+  expect((await apiBreaks([imagined], folder)).flat().sort()).toEqual([
     'relaybox Backoff.jitter is gone or has another type',
     'relaybox Backoff.jitter refuses what it took',
     'relaybox Backoff.maxSeconds refuses what it took',

@@ -7,17 +7,20 @@ import { schemaVersion } from '../../shared/engines/postgres/schema/migration-fi
 import { urlAs } from '../support/database.ts';
 import { runScript } from '../support/script.ts';
 import { type Release, recorded, releases } from './releases.ts';
-import { expectBlocksHold, expectKeysResume, maintain, useDatabase } from './support/checks.ts';
-import { restore } from './support/dump.ts';
+import { expectBlocksHold, expectKeysResume, maintain } from './support/checks.ts';
+import { restoreRows, restoreSchema } from './support/dump.ts';
 import { workingTree } from './support/installation.ts';
 import { placesAfterFill, States } from './support/states.ts';
+import { templatesOf } from './support/templates.ts';
 
 const today = await workingTree();
 const names = postgresNames();
+const useSchemaOf = templatesOf(restoreSchema);
 
 async function restored(release: Release) {
-  const { pool, url } = await useDatabase();
-  await restore(pool, release);
+  const { pool, url } = await useSchemaOf(release);
+  // In a template, the rows' leases would run out while earlier tests run.
+  await restoreRows(pool, release);
   return { pool, url, states: new States(pool, 'recorded') };
 }
 

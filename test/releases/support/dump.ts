@@ -36,9 +36,17 @@ export function dumpText({ tables, ...rest }: Dump): string {
   return text.replace(/(?<=file:\/\/|at |\()\/[^\s"]*?\/(dist|test)\//g, '/$1/');
 }
 
-/** Restores a release's database as if the dump had just been taken, so that its waits and leases still run. */
 export async function restore(pool: pg.Pool, release: Release): Promise<void> {
+  await restoreSchema(pool, release);
+  await restoreRows(pool, release);
+}
+
+export async function restoreSchema(pool: pg.Pool, release: Release): Promise<void> {
   await runScript(pool, recorded(release, 'postgres/schema.sql'));
+}
+
+/** Restores a release's rows as if the dump had just been taken, so that their waits and leases still run. */
+export async function restoreRows(pool: pg.Pool, release: Release): Promise<void> {
   const { takenAt, tables, sequences }: Dump = JSON.parse(recorded(release, 'postgres/rows.json'));
   const ageMs = Date.now() - Date.parse(takenAt);
   for (const [table, rows] of Object.entries(tables)) {
