@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
-import { delimiter, dirname } from 'node:path';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import manifest from '../../package.json' with { type: 'json' };
 
@@ -46,6 +47,12 @@ export const outsideEnv = {
 
 /** With the machine's own Node, which may be too old to run the build. */
 export const machineEnv = { PATH: folders.join(delimiter) };
+
+export function emptyProject(folder: string): string {
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'package.json'), '{ "private": true, "type": "module" }');
+  return folder;
+}
 
 /** Runs a command and returns its standard output. An error includes both streams. */
 export async function run(cwd: string, [file = '', ...args]: readonly string[], env = {}): Promise<string> {

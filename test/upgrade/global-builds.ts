@@ -14,7 +14,9 @@ declare module 'vitest' {
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
   const scratch = await mkdtemp(join(tmpdir(), 'relaybox-releases-'));
   const remove = () => rm(scratch, { recursive: true, force: true });
-  const building = releases.map((release) => buildRelease(release, scratch));
+  // The second tier only upgrades from the last release.
+  const needed = project.vite.config.mode === 'slow' ? releases.slice(-1) : releases;
+  const building = needed.map((release) => buildRelease(release, scratch));
   // A build that is still running would write into the folder while it is removed.
   if ((await Promise.allSettled(building)).some(({ status }) => status === 'rejected')) await remove();
   project.provide('builds', await Promise.all(building));

@@ -1,10 +1,11 @@
 import { defineConfig } from 'vitest/config';
 import { patience } from '../support/patience.ts';
+import { testsIn } from '../support/tiers.ts';
 
-/** Builds every release from git, which needs the history and a package registry: `npm run test:upgrade`. */
-export default defineConfig({
+/** Builds releases from git, which needs the history and a package registry: `npm run test:upgrade`. */
+export default defineConfig(({ mode }) => ({
   test: {
-    include: ['test/upgrade/*.test.ts'],
+    include: testsIn('test/upgrade', mode),
     globalSetup: [
       'test/support/global-folder.ts',
       'test/support/global-postgres.ts',
@@ -19,4 +20,4 @@ export default defineConfig({
     // Node loads the releases as it would for a user.
     server: { deps: { external: [/\/dist\//] } },
   },
-});
+}));
