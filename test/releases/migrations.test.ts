@@ -1,4 +1,3 @@
-import { readdirSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { type Step, stepKey, stepsOfFiles } from '../../shared/engines/common/migration/steps.ts';
 import { postgresNames } from '../../shared/engines/postgres/names.ts';
@@ -6,7 +5,7 @@ import { migrationSteps as postgresSteps } from '../../shared/engines/postgres/s
 import { sqlServerInboxStore } from '../../shared/engines/sqlserver/inbox/store.ts';
 import { sqlServerNames } from '../../shared/engines/sqlserver/names.ts';
 import { migrationSteps as sqlServerSteps } from '../../shared/engines/sqlserver/schema/migration-steps.ts';
-import { type Release, recorded, recordedPath, releases } from './releases.ts';
+import { type Release, recorded, recordedIn, releases } from './releases.ts';
 
 const engines = [
   { engine: 'postgres', names: postgresNames(), steps: postgresSteps(postgresNames()) },
@@ -14,8 +13,7 @@ const engines = [
 ];
 
 function filesOf(release: Release, engine: string): string[] {
-  const folder = `migrations/${engine}`;
-  return readdirSync(recordedPath(release, folder)).sort().map((file) => recorded(release, `${folder}/${file}`));
+  return recordedIn(release, `migrations/${engine}`);
 }
 
 /** The keys under which a release's `migrate` recorded its steps. */

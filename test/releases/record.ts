@@ -1,11 +1,12 @@
 /** `npm run release:record -- <version> <commit> [recorder…]`: keeps what later versions must stay compatible with. */
 
 import { execFileSync } from 'node:child_process';
-import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { basename, join } from 'node:path';
+import { writeArchive } from './archive.ts';
 import { buildRelease, type Recorder } from './build.ts';
-import { type Release, recordedPath, releases, releasesFile } from './releases.ts';
+import { archive, type Release, releases, releasesFile } from './releases.ts';
 
 const all = (await readdir(join(import.meta.dirname, 'recorders'))).map((file) => basename(file, '.ts'));
 const [version = '', revision, ...chosen] = process.argv.slice(2);
@@ -21,22 +22,18 @@ if (!known && chosen.length > 0) refuse(`Release ${version} is new, so it needs 
 const scratch = await mkdtemp(join(tmpdir(), 'relaybox-release-'));
 try {
   const built = await buildRelease(release, scratch);
+  const files = { ...archive.get(version) };
   for (const name of chosen.length > 0 ? chosen : all) {
     const { record }: { record: Recorder } = await import(`./recorders/${name}.ts`);
-    for (const [file, text] of Object.entries(await record(built))) await keep(file, text);
+    Object.assign(files, await record(built));
+    console.log(`Recorded ${name} of ${version}`);
   }
+  writeArchive(import.meta.dirname, new Map(archive).set(version, files));
   // Listed last, so that the guards never meet a release that is half recorded.
   const commits = Object.fromEntries([...releases, release].map((each) => [each.version, each.commit]));
   await writeFile(releasesFile, `${JSON.stringify(commits, null, 2)}\n`);
 } finally {
   await rm(scratch, { recursive: true, force: true });
-}
-
-async function keep(file: string, text: string): Promise<void> {
-  const path = recordedPath(release, file);
-  await mkdir(dirname(path), { recursive: true });
-  await writeFile(path, text);
-  console.log(`Recorded ${version}/${file}`);
 }
 
 function commitOf(name: string): string {

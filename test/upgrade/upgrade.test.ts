@@ -1,12 +1,11 @@
 import { execFile } from 'node:child_process';
-import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, inject, test } from 'vitest';
 import { schemaVersion } from '../../shared/engines/postgres/schema/migration-files.ts';
 import type { BuiltRelease } from '../releases/build.ts';
-import { recordedPath } from '../releases/releases.ts';
+import { recordedIn } from '../releases/releases.ts';
 import { expectBlocksHold, expectKeysResume, maintain, useDatabase } from '../releases/support/checks.ts';
 import { installed, workingTree } from '../releases/support/installation.ts';
 import { placesAfterFill } from '../releases/support/states.ts';
@@ -45,7 +44,7 @@ test.each(builds)(
     const { postgres } = await installed(release);
     await today.postgres.migrate(pool, today.postgres.postgresNames());
     const migrating = postgres.migrate(pool, postgres.postgresNames());
-    if (readdirSync(recordedPath(release, 'migrations/postgres')).length < schemaVersion)
+    if (recordedIn(release, 'migrations/postgres').length < schemaVersion)
       await expect(migrating).rejects.toMatchObject({ name: 'SchemaError' });
     else await expect(migrating).resolves.toMatchObject({ applied: [] });
   },
