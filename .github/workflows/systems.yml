@@ -23,7 +23,7 @@ jobs:
       matrix:
         system: [macos-15, ubuntu-24.04-arm]
     runs-on: ${{ matrix.system }}
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -37,6 +37,8 @@ jobs:
       - run: npm ci && npm run demo
         if: runner.os != 'macOS'
       - run: npm test
+      - run: npm run test:slow
+      - run: npm run test:isolation -- cuts gate long-locks queues
       - run: npx cdk synth -q
       - run: npm run test:package
 

@@ -54,7 +54,7 @@ const inBash = (commands: string) => paste(commands, bash, '--norc');
 /** With its line editor or job control, zsh would take over the terminal that runs the tests. */
 const inZsh = (commands: string) => paste(commands, zsh, '-f', '-i', '--no-zle', '--no-monitor');
 
-// `npm test` must pass with npm alone. `.ci/run` installs zsh.
+// `npm run test:slow` must pass with npm alone. `.ci/run` installs zsh.
 describe.skipIf(!bash || !zsh)('pasted commands', () => {
   const pages = findPaths('**/*.md', { exclude: ['**/node_modules', '**/cdk.out'] }).filter(commandsOf);
 

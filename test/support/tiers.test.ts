@@ -29,5 +29,5 @@ test('each folder that has a tier has tests, and CONTRIBUTING.md lists it', () =
   const page = readFileSync('CONTRIBUTING.md', 'utf8');
   const folders = [...FAST_FOLDERS, ...SLOWEST_FOLDERS];
   expect(folders.filter((folder) => testsIn(`test/${folder}`).length === 0)).toEqual([]);
-  expect(folders.filter((folder) => !page.includes(`\`${folder}/\``))).toEqual([]);
+  expect(folders.filter((folder) => !page.includes(`\`test/${folder}/\``))).toEqual([]);
 });

@@ -1,0 +1,72 @@
+/** Runs `.ci/run` with a stand-in for npm, and asks Vitest which files each of its commands would run. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join, relative } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import manifest from '../../package.json' with { type: 'json' };
+import { isIn, testsIn } from './tiers.ts';
+
+const bin = mkdtempSync(join(tmpdir(), 'relaybox-ci-'));
+afterAll(() => rmSync(bin, { recursive: true, force: true }));
+
+function standIn(name: string, script: string): void {
+  writeFileSync(join(bin, name), `#!/bin/bash\n${script}\n`, { mode: 0o755 });
+}
+
+function ci(args: readonly string[], npm = 'echo "npm $*"') {
+  standIn('npm', npm);
+  // The steps must install nothing.
+  for (const name of ['npx', 'apt-get', 'sudo', 'zsh', 'chromium', 'pgbouncer', 'psql']) standIn(name, '');
+  const env = { PATH: `${bin}${delimiter}${process.env['PATH']}` };
+  return spawnSync('bash', ['.ci/run', ...args], { env, encoding: 'utf8' });
+}
+
+/** The files that Vitest runs with these arguments. One that runs on both engines counts once. */
+function filesOf(args: readonly string[]): string[] {
+  const command = ['node_modules/vitest/vitest.mjs', 'list', ...args, '--filesOnly', '--json'];
+  const listed: { file: string; projectName?: string }[] = JSON.parse(
+    execFileSync(process.execPath, command, { encoding: 'utf8' }),
+  );
+  return listed
+    .filter(
+      ({ file, projectName }) => projectName !== 'sqlserver' || isIn(['sqlserver'], relative('.', file)),
+    )
+    .map(({ file }) => relative('.', file));
+}
+
+function filesRunBy(args: readonly string[]): string[] {
+  const calls = [...ci(args).stdout.matchAll(/^npm (?:run )?(test\S*)(?: --(.*))?$/gm)];
+  return calls.flatMap(([, script, more = '']) => {
+    const [, options] = manifest.scripts[script].split('vitest run');
+    return options === undefined ? [] : filesOf(`${options}${more}`.split(' ').filter(Boolean));
+  });
+}
+
+test.each([
+  ['.ci/run test', 'of the first tier', testsIn('test', 'fast')],
+  ['.ci/run', 'of the first two tiers', [...testsIn('test', 'fast'), ...testsIn('test', 'slow')]],
+  ['.ci/run all', 'of every tier', testsIn('test')],
+])('%s runs each file %s once', (command, _, files) => {
+  expect(filesRunBy(command.split(' ').slice(1)).sort()).toEqual(files.sort());
+});
+
+test('npm test runs a named file of a later tier', () => {
+  expect(filesOf(['support/ci.tools'])).toEqual(['test/support/ci.tools.test.ts']);
+});
+
+test('a failed step fails the run, and the last line counts the steps', () => {
+  const { status, stdout } = ci(['lint', 'test', 'demo'], '[ "$1" != test ]');
+  expect(status).toBe(1);
+  expect(stdout).toContain('what failed in test');
+  expect(stdout).toMatch(/\n2 passed, 1 failed\n$/);
+});
+
+const adoptsOrphans =
+  process.platform === 'linux' && spawnSync('python3', ['-c', 'import ctypes']).status === 0;
+
+test.runIf(adoptsOrphans)("a step's CPU time includes a process that outlives its parent", () => {
+  // The kernel ends the loop after two seconds of CPU time, and `cat` waits for that.
+  const { stdout } = ci(['test'], '( (ulimit -t 2; while :; do :; done) & ) | cat');
+  expect(Number(/(\d+) CPU-s {2}test/.exec(stdout)?.[1])).toBeGreaterThanOrEqual(2);
+});
