@@ -9,5 +9,6 @@ export const FAST_PAIRS: readonly string[] = [
   'requeue --now of a head that waits in its inbox key beside ingest to keys b and a',
   'requeue --now of a head that waits in its outbox key beside a handler that adds to the outbox',
   'requeue --now of a head that waits in its outbox key beside requeue with a new payload in the outbox',
+  // This one notices an operator's command that does not lock its key.
   'requeue of a head that blocks its inbox key beside requeue --now of a head that waits in its inbox key',
 ];

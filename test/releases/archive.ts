@@ -58,5 +58,7 @@ function withEarlierSamples(text: string, earlier: string | undefined): string {
 
 function withoutEarlierSamples(text: string, earlier: string | undefined): string {
   const known = parseSamples(earlier);
-  return printSamples(parseSamples(text).filter((sample) => !known.some((each) => isDeepStrictEqual(each, sample))));
+  return printSamples(
+    parseSamples(text).filter((sample) => !known.some((each) => isDeepStrictEqual(each, sample))),
+  );
 }

@@ -17,7 +17,10 @@ export const releases: readonly Release[] = Object.entries<string>(
 ).map(([version, commit]) => ({ version, commit }));
 
 /** The files that were recorded from each release, by its version. */
-export const archive: ReadonlyMap<string, Files> = readArchive(import.meta.dirname, releases.map(({ version }) => version));
+export const archive: ReadonlyMap<string, Files> = readArchive(
+  import.meta.dirname,
+  releases.map(({ version }) => version),
+);
 
 /** The text of a file that was recorded from a release. */
 export function recorded({ version }: Release, file: string): string {
