@@ -1,18 +1,25 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { seeded } from '../../local/demo/random.ts';
 import type { OutgoingMessage } from '../../shared/message/message.ts';
 import type { Publisher } from '../../shared/publish/publisher.ts';
+import { stopClock } from '../support/clock.ts';
 import { createRelayWorld, quick, type RelayWorld } from '../support/engine/relay-world.ts';
 import { not } from '../support/engine/values.ts';
 
-/** A healthy but slow broker that records what it was sent. */
+let skip: (ms: number) => void;
+beforeEach(() => {
+  skip = stopClock();
+});
+
+/** A healthy but slow broker that records what it was sent. Time passes only during its calls. */
 function slowBroker(ms: () => number): { publisher: Publisher; sent: string[] } {
   const sent: string[] = [];
   const publisher: Publisher<OutgoingMessage> = {
     limits: { entries: 10, callBytes: 1_000_000, ordered: true },
     prepare: (message) => ({ entry: message, bytes: message.payload.length }),
     async send(entries, { signal }) {
-      await sleep(ms(), undefined, { signal });
+      skip(ms());
+      signal.throwIfAborted();
       sent.push(...entries.map(({ id }) => id));
       return entries.map(() => ({ kind: 'published' }));
     },
@@ -37,11 +44,12 @@ describe('an invocation that ends during a call to a healthy broker', () => {
         maxRetries,
       })),
     );
-  const options = { ...quick, mode: 'scheduled' as const, leaseMs: 30_000, batchSize: 40, parallelism: 1 };
+  const options = { ...quick, mode: 'scheduled' as const, batchSize: 40, parallelism: 1 };
   const opened = () => world.db.count('lanes', { failures: not(0) });
 
   it('trips no breaker, uses no attempt, and reports work left until all is done', async () => {
-    const { publisher, sent } = slowBroker(() => 60 + Math.random() * 60);
+    const random = seeded(1);
+    const { publisher, sent } = slowBroker(() => 60 + random() * 60);
     world.destination('orders', publisher);
     await add(800, 0);
     const relay = world.relay(options);
@@ -58,12 +66,12 @@ describe('an invocation that ends during a call to a healthy broker', () => {
   });
 
   it('keeps working if a batch takes most of a lease', async () => {
-    const { publisher } = slowBroker(() => 600);
+    const { publisher } = slowBroker(() => 7_000);
     world.destination('orders', publisher);
     await world.db.clear('outbox');
     await add(80, 0);
-    const relay = world.relay({ ...options, leaseMs: 2_000, batchSize: 20 });
-    expect(await relay.run(25_000)).toMatchObject({ settled: 80, workLeft: false });
+    const relay = world.relay({ ...options, leaseMs: 20_000, batchSize: 20 });
+    expect(await relay.run(250_000)).toMatchObject({ settled: 80, workLeft: false });
   });
 
   it('does not blame the broker, even if every call is cut off', async () => {

@@ -1,4 +1,3 @@
-import { randomInt } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { seeded } from '../../local/demo/random.ts';
 import type { LocalQueue } from '../../local/stand-ins/sqs.ts';
@@ -138,10 +137,10 @@ async function ordersByKey(): Promise<readonly { arrived: readonly number[]; han
   });
 }
 
-// Differs in each run. Use the printed seed to reproduce a failure.
-const fresh = randomInt(1_000_000);
+// Set the variable to explore other faults and orders.
+const otherSeed = Number(process.env['RELAYBOX_FAULT_SEED'] ?? 2);
 
-describe.each([1, fresh])('relays, ingest and handlers are killed (seed %i)', (seed) => {
+describe.each([1, otherSeed])('relays, ingest and handlers are killed (seed %i)', (seed) => {
   it('over a standard queue that repeats, shuffles and delays: each message takes effect once, a key’s in order of arrival', async () => {
     const random = seeded(seed);
     const queue = await world.queue('orders');
@@ -157,9 +156,9 @@ describe.each([1, fresh])('relays, ingest and handlers are killed (seed %i)', (s
   });
 });
 
-describe(`relays, ingest and handlers are killed (seed ${fresh})`, () => {
+describe(`relays, ingest and handlers are killed (seed ${otherSeed})`, () => {
   it('over a FIFO queue that repeats: each message takes effect once, a key’s in the order of their commits', async () => {
-    const random = seeded(fresh);
+    const random = seeded(otherSeed);
     const queue = await world.queue('orders', { fifo: true, visibilitySeconds: 2 });
     await start({ orders: queue });
     const killed = killRelays({ n: 1, when: 'after' }, { n: 3, when: 'before' });

@@ -1,9 +1,8 @@
-import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { operate } from '../../shared/operations/operate.ts';
-import { createRelayWorld, quick, type RelayWorld } from '../support/engine/relay-world.ts';
+import { createRelayWorld, type RelayWorld } from '../support/engine/relay-world.ts';
 import { secondsFromNow } from '../support/engine/values.ts';
-import { until } from '../support/until.ts';
+import { LONG_MS } from '../support/patience.ts';
 
 let world: RelayWorld;
 beforeEach(async () => {
@@ -36,8 +35,8 @@ describe("an operator's decision", () => {
     const queue = await world.queue('orders');
     await world.db.add(Array.from({ length: 30 }, (_, n) => message(n)));
     const wire = holdFirstCall();
-    const relay = world.relay({ ...quick, batchSize: 10, parallelism: 1 });
-    const running = relay.run(15_000);
+    const relay = world.relay({ batchSize: 10, parallelism: 1 });
+    const running = relay.run();
     await wire.held;
     await operate(world.db.operations, {
       command: 'pause',
@@ -46,22 +45,16 @@ describe("an operator's decision", () => {
       reason: 'deploy',
     });
     wire.letGo();
-    await until(
-      () => world.states(),
-      (states) => (states[2] ?? 0) >= 10,
-    );
+    await running;
     // What had been read by then may still go; nothing new is read.
-    await new Promise((resolve) => setTimeout(resolve, 800));
     const afterPause = (await world.states())[2] ?? 0;
+    expect(afterPause).toBeGreaterThanOrEqual(10);
     expect(afterPause).toBeLessThanOrEqual(20);
-    await new Promise((resolve) => setTimeout(resolve, 500));
-    expect((await world.states())[2]).toBe(afterPause);
+    expect(await relay.run()).toMatchObject({ settled: 0 });
     const columns = ['paused_by', 'paused_reason'] as const;
     expect(await world.db.rows('lanes', {}, { columns })).toEqual([
       { paused_by: 'ann', paused_reason: 'deploy' },
     ]);
-    relay.abort();
-    await running;
     expect((await world.sqs.depth(queue)).ready).toBe(afterPause);
   });
 
@@ -69,22 +62,23 @@ describe("an operator's decision", () => {
     await world.queue('orders');
     const [id] = await world.db.add([message(1)]);
     const wire = holdFirstCall();
-    const relay = world.relay({ ...quick, leaseMs: 2_000 });
-    const running = relay.run(10_000);
+    const relay = world.relay();
+    const running = relay.run();
     await wire.held;
     // The operator takes over the expired lease, because every write to an unfinished row needs it.
     const [place] = await world.db.rows('outbox', { id: id as string }, { columns: ['bucket'] });
     const bucket = Number(place?.bucket);
-    const lease = await until(
-      () => relay.store.lease({ destination: 'orders', limit: 1, leaseMs: 5_000, buckets: [bucket] }),
-      (taken) => taken !== undefined,
-    );
-    expect(lease?.token).not.toBe(randomUUID());
+    await world.db.update('leases', { locked_until_utc: secondsFromNow(-1) }, { bucket });
+    const lease = await relay.store.lease({
+      destination: 'orders',
+      limit: 1,
+      leaseMs: LONG_MS,
+      buckets: [bucket],
+    });
+    expect(lease).toBeDefined();
     const discarded = { state: 4, processed_at_utc: secondsFromNow(0), last_error: 'by ann' };
     await world.db.update('outbox', discarded, { id: id as string, state: 0 });
     wire.letGo();
-    await new Promise((resolve) => setTimeout(resolve, 500));
-    relay.abort();
     await running;
     const columns = ['state', 'last_error'] as const;
     expect(await world.db.rows('outbox', {}, { columns })).toEqual([{ state: 4, last_error: 'by ann' }]);

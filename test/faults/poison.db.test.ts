@@ -46,7 +46,7 @@ describe('a message that makes the broker answer 500 each time', () => {
     const good = Array.from({ length: 25 }, (_, n) => message({ n }));
     const [poison] = await world.db.add([message('poison', { maxRetries: 2 }), ...good]);
     const relay = world.relay(quick);
-    const running = relay.run(25_000);
+    const running = relay.run();
     await until(
       () => world.states(),
       (states) => states[2] === 25,
@@ -82,7 +82,7 @@ describe('a message that makes the broker answer 500 each time', () => {
     const good = Array.from({ length: 25 }, (_, n) => message({ n }));
     const [poison] = await world.db.add([message('poison', { maxRetries: 2 }), ...good]);
     const relay = world.relay(quick);
-    const running = relay.run(25_000);
+    const running = relay.run();
     const more = setInterval(() => void world.db.add([message('more')]).catch(() => undefined), 100);
     try {
       await until(
@@ -113,7 +113,7 @@ describe('a message that makes the broker answer 500 each time', () => {
       retry: { firstSeconds: 60, factor: 1, maxSeconds: 60 },
       breaker: { firstSeconds: 0.05, factor: 2, maxSeconds: 0.2 },
     });
-    const running = relay.run(45_000);
+    const running = relay.run();
     await until(
       () => arrived.length,
       (count) => count === 40,
@@ -127,7 +127,14 @@ describe('a message that makes the broker answer 500 each time', () => {
     await world.queue('orders');
     world.gate.inject({ fault: { kind: 'status', status: 500 } });
     const [id] = await world.db.add([message('poison', { maxRetries: 0 })]);
-    await world.relay(quick).run(2_000);
+    const relay = world.relay(quick);
+    const running = relay.run();
+    await until(
+      () => world.db.rows('lanes'),
+      ([lane]) => Number(lane?.failures) >= 3,
+    );
+    relay.abort();
+    await running;
     const columns = ['state', 'retry_count'] as const;
     const rows = await world.db.rows('outbox', { id: id as string }, { columns });
     expect(rows).toEqual([{ state: 0, retry_count: 0 }]);
@@ -150,7 +157,7 @@ describe('no hostage', () => {
     expect(await world.db.count('lanes', { destination: 'nowhere' })).toBe(0);
     const queue = await world.queue('nowhere');
     const relay = world.relay(quick);
-    const running = relay.run(10_000);
+    const running = relay.run();
     await until(
       () => world.sqs.depth(queue),
       (depth) => depth.ready === 1,
@@ -163,7 +170,7 @@ describe('no hostage', () => {
     await world.queue('orders');
     const ids = await world.db.add([message(1), message(2), message(3)]);
     await world.db.update('outbox', { payload: 'x'.repeat(1_100_000) }, { id: ids[1] as string });
-    await world.relay({ ...quick, mode: 'scheduled' }).run(5_000);
+    await world.relay({ ...quick, mode: 'scheduled' }).run();
     expect(await world.states()).toEqual({ 2: 2, 3: 1 });
     const [failed] = await world.db.rows('outbox', { state: 3 });
     expect(failed?.last_error).toMatch(/1,?048,?576/);
@@ -177,7 +184,7 @@ describe('no hostage', () => {
       ...Array.from({ length: 500 }, (_, n) => ({ ...message(n), destination: 'dead' })),
       ...Array.from({ length: 20 }, (_, n) => ({ ...message(n), destination: 'alive' })),
     ]);
-    await world.relay({ ...quick, mode: 'scheduled' }).run(10_000);
+    await world.relay({ ...quick, mode: 'scheduled' }).run();
     expect((await world.sqs.depth(alive)).ready).toBe(20);
     expect(await world.states()).toEqual({ 0: 500, 2: 20 });
   });

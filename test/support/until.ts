@@ -6,11 +6,12 @@ export async function until<T>(
   holds: (value: T) => boolean,
   ms = 20_000,
 ): Promise<T> {
-  const end = Date.now() + ms;
+  // A test may have stopped or moved the other clocks.
+  const end = process.uptime() + ms / 1000;
   for (;;) {
     const value = await look();
     if (holds(value)) return value;
-    if (Date.now() > end) throw new Error(`still not so after ${ms} ms: ${JSON.stringify(value)}`);
+    if (process.uptime() > end) throw new Error(`still not so after ${ms} ms: ${JSON.stringify(value)}`);
     await sleep(20);
   }
 }

@@ -1,9 +1,11 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { FunctionHost } from '../../../local/processes/host.ts';
+import { stopClock } from '../../support/clock.ts';
+import { LONG_MS } from '../../support/patience.ts';
 
 const entry = fileURLToPath(new URL('../../fixtures/sandbox-function.ts', import.meta.url));
 
@@ -30,8 +32,8 @@ describe('local: functions are real processes', () => {
   const ask = async (event: unknown) => (await host.invoke('sandbox', event)) as Answer;
 
   beforeAll(async () => {
-    await host.add({ name: 'sandbox', entry, env: {}, timeoutMs: 5000, memoryMb: 64 });
-    await host.add({ name: 'pair', entry, env: {}, timeoutMs: 20_000, concurrency: 2 });
+    await host.add({ name: 'sandbox', entry, env: {}, timeoutMs: LONG_MS, memoryMb: 64 });
+    await host.add({ name: 'pair', entry, env: {}, timeoutMs: LONG_MS, concurrency: 2 });
   });
   afterAll(() => host.stop());
 
@@ -43,8 +45,8 @@ describe('local: functions are real processes', () => {
     expect(first.pid).not.toBe(process.pid);
     expect(first.functionName).toBe('sandbox');
     expect(second.requestId).not.toBe(first.requestId);
-    expect(first.remainingMs).toBeGreaterThan(1000);
-    expect(first.remainingMs).toBeLessThanOrEqual(5000);
+    expect(first.remainingMs).toBeGreaterThan(LONG_MS / 2);
+    expect(first.remainingMs).toBeLessThanOrEqual(LONG_MS);
   });
 
   it('keeps no result once it has returned it', async () => {
@@ -66,9 +68,11 @@ describe('local: functions are real processes', () => {
 
   it('kills a process whose time is up, and goes on with a new one', async () => {
     const { pid } = await ask({});
-    await expect(host.invoke('sandbox', { does: 'sleep', ms: 60_000 })).rejects.toThrow(
-      'Task timed out after 5.00 seconds',
-    );
+    const skip = stopClock();
+    const running = host.invoke('sandbox', { does: 'sleep', ms: 60_000 });
+    await nextTurn();
+    skip(LONG_MS);
+    await expect(running).rejects.toThrow('Task timed out after 120.00 seconds');
     expect(isRunning(pid)).toBe(false);
     expect((await ask({})).pid).not.toBe(pid);
   });
@@ -82,7 +86,7 @@ describe('local: functions are real processes', () => {
   });
 
   it('loses only the process that runs out of memory', async () => {
-    const roomy = { name: 'hungry', entry, env: {}, timeoutMs: 20_000, memoryMb: 32 };
+    const roomy = { name: 'hungry', entry, env: {}, timeoutMs: LONG_MS, memoryMb: 32 };
     await host.add(roomy);
     await expect(host.invoke('hungry', { does: 'eat memory' })).rejects.toMatchObject({
       errorType: 'Runtime.ExitError',
@@ -100,7 +104,7 @@ describe('local: functions are real processes', () => {
 
   it('a process killed from outside fails its event and is replaced', async () => {
     const running = host.invoke('pair', { does: 'sleep', ms: 60_000 });
-    await sleep(100);
+    await nextTurn();
     const [busy] = host.pids('pair');
     expect(host.kill('pair', busy ?? 0)).toBe(true);
     await expect(running).rejects.toThrow('signal: SIGKILL');
@@ -119,17 +123,17 @@ describe('local: functions are real processes', () => {
 
   it('says why a module could not be loaded', async () => {
     const broken = new FunctionHost();
-    const bad = { name: 'bad', entry: '/nowhere/at-all.ts', env: {}, timeoutMs: 1000 };
+    const bad = { name: 'bad', entry: '/nowhere/at-all.ts', env: {}, timeoutMs: LONG_MS };
     await expect(broken.add(bad)).rejects.toThrow(/Cannot find module/);
     await broken.stop();
   });
 
   it('leaves no process behind at stop, a sleeping one included', async () => {
     const other = new FunctionHost();
-    await other.add({ name: 'sandbox', entry, env: {}, timeoutMs: 60_000 });
+    await other.add({ name: 'sandbox', entry, env: {}, timeoutMs: LONG_MS });
     const running = other.invoke('sandbox', { does: 'sleep', ms: 60_000 });
     const failed = expect(running).rejects.toThrow('signal: SIGTERM');
-    await sleep(50);
+    await nextTurn();
     const pids = other.pids('sandbox');
     expect(pids).toHaveLength(1);
     await other.stop();

@@ -1,10 +1,11 @@
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SendMessageCommand, SQSClient } from '@aws-sdk/client-sqs';
-import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { openGate } from '../../../local/stand-ins/faults.ts';
 import { startSqs } from '../../../local/stand-ins/sqs.ts';
 import type { Host } from '../../../shared/host/host.ts';
 import { inboxBatchHandlerFor } from '../../../shared/lambda/functions/inbox-batch-handler.ts';
@@ -12,7 +13,9 @@ import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.
 import { relayFor } from '../../../shared/lambda/functions/relay.ts';
 import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { freePort } from '../../../shared/testing/postgres.ts';
+import { stopClock } from '../../support/clock.ts';
 import { engine } from '../../support/engine/engine.ts';
+import { allowIdleKeyLocks } from '../../support/engine/key-locks.ts';
 import { lambdaEngine } from '../../support/engine/lambda.ts';
 import { receivingFunctions, recordOf } from '../../support/engine/receiving.ts';
 import { daysAgo } from '../../support/engine/values.ts';
@@ -30,8 +33,22 @@ useLocalCredentials();
 const { db, ingest } = await receivingFunctions();
 const sqs = await startSqs();
 afterAll(() => sqs.stop());
+beforeEach(allowIdleKeyLocks);
 
-const inboxHandler = inboxHandlerFor(lambdaEngine);
+const renewals = new EventEmitter();
+/** Reports the end of each renewal, once the worker has seen it. */
+const watchedEngine: typeof lambdaEngine = {
+  ...lambdaEngine,
+  connect(settings, pool) {
+    const connections = lambdaEngine.connect(settings, pool);
+    const { inbox } = connections;
+    const renew: typeof inbox.renew = (messages, ms) =>
+      inbox.renew(messages, ms).finally(() => setImmediate(() => renewals.emit('end')));
+    return { ...connections, inbox: { ...inbox, renew } };
+  },
+};
+
+const inboxHandler = inboxHandlerFor(watchedEngine);
 const quick = { pollSeconds: 0.05 };
 const order = { destination: 'orders', messageType: 'order.placed', payload: {} };
 const status = async (port: number | undefined, path: string) =>
@@ -176,38 +193,70 @@ test('a run that is long past its timeout fails the liveness check', async () =>
   expect(live).toBe(503);
 });
 
+/** A host renews after each eighth of a lease, by a timer that `stopClock` does not stop. */
+const LEASE_MS = 16_000;
+const shortLease = { RELAYBOX_MESSAGE_LEASE_SECONDS: String(LEASE_MS / 1000) };
+/** A host stops its run after half a lease without a renewal. */
+const UNDER_HALF_MS = 0.4 * LEASE_MS;
+
+/** Lets more than a lease pass, in steps that each follow a renewal. Resolves to whether the database has extended the leases. */
+async function outlastLease(skip: (ms: number) => void): Promise<boolean> {
+  const leaseEnds = async () =>
+    [...(await db.rows('inbox')), ...(await db.rows('keys'))].map((row) => String(row.locked_until_utc));
+  const before = await leaseEnds();
+  for (let ms = 0; ms <= LEASE_MS; ms += UNDER_HALF_MS) {
+    await once(renewals, 'end');
+    skip(UNDER_HALF_MS);
+  }
+  return (await leaseEnds()).every((end) => !before.includes(end));
+}
+
+/** Whether an open transaction has had the empty statement that restarts the server's idle timer. */
+async function isKeptAlive(): Promise<boolean> {
+  const pinged = await db.sql({
+    postgres: "SELECT FROM pg_stat_activity WHERE datname = current_database() AND query = ';'",
+    sqlserver: '',
+  });
+  return pinged.length > 0;
+}
+
 test('a host renews a short lease while a handler outlasts it', async () => {
-  const { settings } = await system({ RELAYBOX_MESSAGE_LEASE_SECONDS: '6' });
+  const { settings } = await system(shortLease);
+  const skip = stopClock();
   await db.inbox.ingest([inboxRow({ partitionKey: 'k' })]);
   let attempts = 0;
+  let extended = false;
   let leaseLeft: number | undefined;
   const handler = inboxHandler({ messageType: 'order.placed', settings }, async () => {
     attempts += 1;
-    await sleep(6_500);
+    extended = await outlastLease(skip);
+    if (engine.endsIdleTransactions) await eventually(isKeptAlive);
     leaseLeft = await db.inbox.secondsToNextDue({ consumer: '', messageType: 'order.placed' });
   });
   await running(startHandlers({ pollSeconds: 0.2, timeoutSeconds: 3_600, handlers: [handler, handler] }));
   await eventually(() => db.count('inbox', { state: 2 }));
-  expect(attempts).toBe(1);
-  expect(leaseLeft).toBeLessThanOrEqual(6);
+  expect([attempts, extended]).toEqual([1, true]);
+  expect(leaseLeft).toBeLessThanOrEqual(LEASE_MS / 1000);
 });
 
 test.runIf(engine.name === 'postgres')(
   'a handler at REPEATABLE READ that outlasts a renewal commits in its second run',
   async () => {
-    const { settings } = await system({ RELAYBOX_MESSAGE_LEASE_SECONDS: '6' });
+    const { settings } = await system(shortLease);
+    const skip = stopClock();
     await db.inbox.ingest([inboxRow({ partitionKey: 'k' })]);
     const leaseLeft = () => db.inbox.secondsToNextDue({ consumer: '', messageType: 'order.placed' });
-    const leaseEnd = async () => JSON.stringify((await db.rows('inbox'))[0]?.locked_until_utc);
     const leases: unknown[] = [];
     const handler = inboxHandler({ messageType: 'order.placed', settings }, async ({ id }, { tx }) => {
       await tx.query('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ');
       await db.effects.write(tx, id);
       leases.push(await leaseLeft());
-      const before = await leaseEnd();
+      if (leases.length === 1) return void (await once(renewals, 'end'));
       // The second run outlasts half a lease, after which a run without renewals would be stopped.
-      if (leases.length > 1) await sleep(4_700);
-      else await eventually(async () => (await leaseEnd()) !== before);
+      skip(UNDER_HALF_MS);
+      // The host's timer was set earlier, so it fires before this one.
+      await sleep(LEASE_MS / 8);
+      skip(UNDER_HALF_MS);
     });
     await running(startHandlers({ ...quick, timeoutSeconds: 3_600, handlers: [handler] }));
     await eventually(() => db.count('inbox', { state: 2 }));
@@ -218,20 +267,26 @@ test.runIf(engine.name === 'postgres')(
 test('a host that cannot renew cancels its handler, and the message runs again', async () => {
   const proxy = await tcpProxy(db.url);
   onTestFinished(() => proxy.close());
-  const { settings } = await system({
-    RELAYBOX_MESSAGE_LEASE_SECONDS: '3',
-    RELAYBOX_DATABASE_URL: proxy.url,
-  });
+  const { settings } = await system({ ...shortLease, RELAYBOX_DATABASE_URL: proxy.url });
+  const skip = stopClock();
+  let cancelled = false;
   await db.inbox.ingest([inboxRow()]);
   let attempts = 0;
   const handler = inboxHandler({ messageType: 'order.placed', settings }, async (_, { signal }) => {
     if (++attempts > 1) return;
     proxy.down();
-    await once(signal, 'abort');
+    skip(UNDER_HALF_MS);
+    await once(renewals, 'end');
+    skip(UNDER_HALF_MS);
+    cancelled = signal.aborted;
     proxy.heal();
   });
   await running(startHandlers({ ...quick, timeoutSeconds: 3_600, handlers: [handler] }));
-  await eventually(() => db.count('inbox', { state: 2 }));
+  await until(() => cancelled, Boolean);
+  await eventually(() => {
+    skip(quick.pollSeconds * 1000);
+    return db.count('inbox', { state: 2 });
+  });
   expect(attempts).toBe(2);
 });
 
@@ -310,10 +365,17 @@ test.runIf(engine.name === 'postgres')('a second Ctrl-C ends the drain', async (
 });
 
 test('ingest ends its poll before it stops, so SQS never answers a poll that has hung up', async () => {
-  const { queue, settings } = await system();
+  const gate = await openGate(sqs.endpoint);
+  onTestFinished(() => gate.stop());
+  const [polling, sent] = [Promise.withResolvers<void>(), Promise.withResolvers<'go on'>()];
+  gate.inject({
+    fault: { kind: 'hold', when: 'before', until: () => sent.promise },
+    match: ({ target }) => target.endsWith('ReceiveMessage'),
+    onHit: () => polling.resolve(),
+  });
+  const { queue, settings } = await system({ AWS_ENDPOINT_URL_SQS: gate.url });
   const host = await startIngest({ settings, queueUrl: queue.url, source: 'shop' });
-  await reaches(host, 'ok');
-  await sleep(200);
+  await polling.promise;
   const stopped = host.stop();
   const body = { specversion: '1.0', id: '1', source: '/shop', type: 'order.placed' };
   const client = new SQSClient({ endpoint: sqs.endpoint });
@@ -321,25 +383,29 @@ test('ingest ends its poll before it stops, so SQS never answers a poll that has
   await client.send(
     new SendMessageCommand({ QueueUrl: queue.url, MessageBody: JSON.stringify(body), ...ids }),
   );
+  sent.resolve('go on');
   await stopped;
   expect(await db.count('inbox')).toBe(1);
 });
 
 test('a host renews the leases of a batch that outlasts them, and of its key', async () => {
   await db.clear();
-  const { settings } = await system({ RELAYBOX_MESSAGE_LEASE_SECONDS: '6' });
+  const { settings } = await system(shortLease);
+  const skip = stopClock();
   const ids = ['a', 'b', 'c'];
   await db.inbox.ingest(ids.map((externalMessageId) => inboxRow({ externalMessageId, partitionKey: 'k' })));
+  let extended = false;
   const batches: string[][] = [];
   const options = { settings, messageType: 'order.placed' };
-  const handler = inboxBatchHandlerFor(lambdaEngine)(options, async (messages, { tx }) => {
+  const handler = inboxBatchHandlerFor(watchedEngine)(options, async (messages, { tx }) => {
     batches.push(messages.map(({ id }) => id));
-    await sleep(6_500);
+    extended = await outlastLease(skip);
     for (const { id } of messages) await db.effects.write(tx, id);
   });
   const host = await startHandlers({ ...quick, handlers: [handler, handler] });
   onTestFinished(() => host.stop());
   await eventually(async () => (await db.count('inbox', { state: 2 })) === 3);
   expect(batches).toEqual([ids]);
+  expect(extended).toBe(true);
   expect(await db.effects.all()).toEqual(ids);
 });

@@ -8,10 +8,13 @@ import { closeConnections } from '../../../shared/lambda/runtime/connections.ts'
 import { readSettings, type Settings } from '../../../shared/lambda/settings/environment.ts';
 import type { OutgoingMessage } from '../../../shared/message/message.ts';
 import type { Publisher, SendOutcome } from '../../../shared/publish/publisher.ts';
+import { stopClock } from '../../support/clock.ts';
 import { engine } from '../../support/engine/engine.ts';
 import { adminEngine, lambdaEngine } from '../../support/engine/lambda.ts';
 import { daysAgo } from '../../support/engine/values.ts';
 import { errorWith } from '../../support/errors.ts';
+import { LONG_MS } from '../../support/patience.ts';
+import { until } from '../../support/until.ts';
 
 const db = await engine.createDatabase();
 let sqs: LocalSqs;
@@ -41,7 +44,7 @@ afterAll(async () => {
   await db.drop();
 });
 
-const context = (remainingMs = 20_000) => {
+const context = (remainingMs = LONG_MS) => {
   const end = Date.now() + remainingMs;
   return { getRemainingTimeInMillis: () => end - Date.now() };
 };
@@ -112,11 +115,24 @@ describe('the outbox-relay function', () => {
     const { sent, destinations } = broker();
     const continuous = { ...settings, relay: { ...settings.relay, mode: 'continuous' as const } };
     const handler = relayFor(lambdaEngine)({ settings: continuous, destinations, relay: { pollMs: 50 } });
-    const running = handler({}, context(6_000));
-    await new Promise((resolve) => setTimeout(resolve, 300));
-    await add(2);
-    await running;
-    expect(sent).toHaveLength(2);
+    const skip = stopClock();
+    const running = handler({}, context());
+    const sentAfterPoll = () => {
+      skip(50);
+      return sent.length;
+    };
+    for (const total of [1, 2]) {
+      await add(1);
+      await until(sentAfterPoll, (count) => count === total);
+      await until(
+        () => db.count('outbox', { state: 2 }),
+        (count) => count === total,
+      );
+    }
+    // The function keeps back its last two seconds. `skip` would also time out a statement that is under way.
+    vi.setSystemTime(Date.now() + LONG_MS - 2_000);
+    skip(50);
+    expect(await running).toMatchObject({ settled: 2 });
   });
 
   it('says which migration is missing, and works once it has been run', async () => {

@@ -28,7 +28,7 @@ test.each([
   world.destination(destination, silentAbout(ordered));
   const [id = ''] = await world.db.add([{ destination, messageType: 'order.placed', payload: {} }]);
   await world.db.update('outbox', { retry_count: 8 }, { id });
-  await world.relay().run(5_000);
+  await world.relay().run();
   const [seconds] = await world.db.secondsLeft('outbox', 'next_attempt_at_utc', { id });
   expect(seconds).toBeGreaterThan(least);
   expect(seconds).toBeLessThanOrEqual(most);

@@ -1,5 +1,6 @@
 import type { AdminEngine } from '../../../shared/engines/common/admin.ts';
 import type { Engine } from '../../../shared/lambda/runtime/engine.ts';
+import { LONG_MS } from '../patience.ts';
 import { engine } from './engine.ts';
 import type { TestTx } from './test-engine.ts';
 
@@ -22,7 +23,16 @@ async function onSqlServer(): Promise<Layer> {
 
 const layer = engine.name === 'sqlserver' ? await onSqlServer() : await onPostgres();
 
+/** On a busy machine, a login can take longer than the default allows. */
+const patient = { connectTimeoutMs: LONG_MS };
+
 /** The engine as functions take it: `inboxHandlerFor(lambdaEngine)` and its like. */
-export const lambdaEngine = layer.functions;
+export const lambdaEngine: Engine<TestTx> = {
+  ...layer.functions,
+  connect: (settings, pool) => layer.functions.connect(settings, { ...patient, ...pool }),
+};
 /** The engine as `maintainFor` and `migrateFor` take it. */
-export const adminEngine = layer.admin;
+export const adminEngine: AdminEngine = {
+  ...layer.admin,
+  connect: (settings, tables, pool) => layer.admin.connect(settings, tables, { ...patient, ...pool }),
+};

@@ -13,6 +13,7 @@ import { type RelayOptions, relayDefaults } from '../../../shared/outbox/relay-o
 import type { FullOutboxStore } from '../../../shared/outbox/store/store.ts';
 import type { Publisher } from '../../../shared/publish/publisher.ts';
 import { SqsPublisher, sqsClient } from '../../../shared/publish/sqs.ts';
+import { LONG_MS } from '../patience.ts';
 import { engine } from './engine.ts';
 import type { EngineDatabase } from './test-engine.ts';
 
@@ -45,11 +46,14 @@ export interface WorldRelay {
   abort(): void;
 }
 
+interface HttpSettings {
+  updateHttpClientConfig(name: string, ms: number): void;
+}
+
 /** The real waits, scaled down 10 to 100 times. */
 export const quick: Partial<RelayOptions> = {
   retry: { firstSeconds: 0.2, factor: 2, maxSeconds: 1 },
   breaker: { firstSeconds: 0.2, factor: 2, maxSeconds: 1 },
-  leaseMs: 3_000,
   pollMs: 50,
   mode: 'continuous',
 };
@@ -63,6 +67,10 @@ export async function createRelayWorld(): Promise<RelayWorld> {
   const sqs = await startSqs();
   const gate = await openGate(sqs.endpoint);
   const client = sqsClient({ endpoint: gate.url });
+  // A call that times out is repeated, and tests count what arrives.
+  const handler = client.config.requestHandler as unknown as HttpSettings;
+  handler.updateHttpClientConfig('connectionTimeout', LONG_MS);
+  handler.updateHttpClientConfig('requestTimeout', LONG_MS);
   const destinations = new Map<string, Publisher>();
   return {
     db,
@@ -88,7 +96,7 @@ export async function createRelayWorld(): Promise<RelayWorld> {
       return {
         store,
         abort: () => stopping.abort(),
-        run: (ms = 20_000) =>
+        run: (ms = LONG_MS) =>
           runRelay({
             store,
             destinations,

@@ -1,11 +1,13 @@
 import fc from 'fast-check';
 import pg from 'pg';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
+import { defaults } from '../../../../shared/core/defaults.ts';
 import { MessageRefused } from '../../../../shared/core/errors.ts';
 import { postgresOutbox } from '../../../../shared/engines/postgres/producer.ts';
 import { withMessageContext } from '../../../../shared/message/context.ts';
 import { messageId, newId } from '../../../../shared/message/id.ts';
 import type { NewMessage } from '../../../../shared/message/message.ts';
+import { hang, stopClock } from '../../../support/clock.ts';
 import { errorWith } from '../../../support/errors.ts';
 import { createMigratedDatabase, type MigratedDatabase } from '../../../support/migrated.ts';
 
@@ -293,7 +295,7 @@ describe('waking', () => {
       count: () => undefined,
       logger: { debug() {}, info() {}, warn: (text: string) => warnings.push(text), error() {} },
     };
-    const started = performance.now();
+    stopClock();
     await postgresOutbox({ telemetry, wake: async () => Promise.reject(new Error('no route')) }).wake();
     await postgresOutbox({
       telemetry,
@@ -301,8 +303,10 @@ describe('waking', () => {
         throw new Error('at once');
       },
     }).wake();
-    await postgresOutbox({ wake: () => new Promise(() => undefined) }).wake();
-    expect(performance.now() - started).toBeLessThan(5_000);
+    const resolved = vi.fn();
+    void postgresOutbox({ wake: hang }).wake().then(resolved);
+    await vi.advanceTimersByTimeAsync(defaults.wakeTimeoutMs);
+    expect(resolved).toHaveBeenCalled();
     expect(warnings).toHaveLength(2);
     await postgresOutbox().wake();
   });

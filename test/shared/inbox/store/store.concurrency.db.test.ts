@@ -1,26 +1,31 @@
-import { afterAll, beforeEach, expect, test } from 'vitest';
+import { afterAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { ConfigurationError } from '../../../../shared/core/errors.ts';
+import { settlingLimits } from '../../../../shared/inbox/store/settle.ts';
 import type { ClaimedInboxMessage, FullInboxStore } from '../../../../shared/inbox/store/store.ts';
 import { engine } from '../../../support/engine/engine.ts';
+import { allowIdleKeyLocks } from '../../../support/engine/key-locks.ts';
 import type { TestTx } from '../../../support/engine/test-engine.ts';
-import { not } from '../../../support/engine/values.ts';
+import { not, secondsFromNow } from '../../../support/engine/values.ts';
 import { claimRequest, inboxRow, limits } from '../../../support/inbox-rows.ts';
+import { LONG_MS } from '../../../support/patience.ts';
 import { until } from '../../../support/until.ts';
 
 const db = await engine.createDatabase();
 afterAll(() => db.drop());
 beforeEach(() => db.clear('effects', 'inbox', 'keys'));
+beforeEach(allowIdleKeyLocks);
 
 const store = db.inbox;
 const types = ['order.placed', 'order.cancelled'];
 
-/** Many ingest and handle a few keys at once, with failures, releases and lost leases. Nothing may be left, or done twice. */
+/** Many ingest and handle a few keys at once, with failures, releases and rollbacks. Nothing may be left, or done twice. */
 test('hammered from all sides, no message is stranded, doubled, or beside another of its key', async () => {
   const stores = [store, db.instance({ max: 8 }).inbox];
   await dawdleInIngest();
   const total = 300;
   let made = 0;
   let arriving = true;
+  let ended = false;
   let random = 7;
   const chance = (): number => {
     random = (random * 48271) % 2147483647;
@@ -28,7 +33,7 @@ test('hammered from all sides, no message is stranded, doubled, or beside anothe
   };
 
   async function ingesting(): Promise<void> {
-    while (made < total) {
+    while (made < total && !ended) {
       const rows = Array.from({ length: 1 + Math.floor(chance() * 3) }, () => {
         made += 1;
         return inboxRow({
@@ -46,8 +51,8 @@ test('hammered from all sides, no message is stranded, doubled, or beside anothe
   }
 
   async function handling(own: FullInboxStore<TestTx>, messageType: string): Promise<void> {
-    for (;;) {
-      const { messages } = await own.claim(claimRequest({ messageType, limit: 2, leaseMs: 2_000 }));
+    while (!ended) {
+      const { messages } = await own.claim(claimRequest({ messageType, limit: 2, leaseMs: LONG_MS }));
       for (const message of messages) await handle(own, message);
       if (messages.length > 0 || arriving) continue;
       if ((await db.count('inbox', { processed_at_utc: null })) === 0) return;
@@ -75,10 +80,17 @@ test('hammered from all sides, no message is stranded, doubled, or beside anothe
   }
 
   const handlers = types.flatMap((type) => stores.map((own) => handling(own, type)));
-  await Promise.all([ingesting(), ingesting()]);
-  arriving = false;
-  await Promise.all(handlers);
-  await dawdleNoMore();
+  const ingests = [ingesting(), ingesting()];
+  // After a failure, the other workers would go on and take the next test's messages.
+  onTestFinished(async () => {
+    ended = true;
+    await Promise.allSettled([...ingests, ...handlers]);
+    await dawdleNoMore();
+  });
+  const arrived = Promise.all(ingests).then(() => {
+    arriving = false;
+  });
+  await Promise.all([arrived, ...handlers]);
 
   expect([await db.count('inbox', { state: not(2) }), await db.count('keys')]).toEqual([0, 0]);
   const effects = await db.effects.all();
@@ -117,8 +129,8 @@ async function dawdleNoMore(): Promise<void> {
 
 test('one message claimed twice, since its lease had run out, takes effect once', async () => {
   await store.ingest([inboxRow()]);
-  const first = (await store.claim(claimRequest({ leaseMs: 30 }))).messages[0] as ClaimedInboxMessage;
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  const first = (await store.claim(claimRequest())).messages[0] as ClaimedInboxMessage;
+  await db.expireInboxLeases();
   const second = (await store.claim(claimRequest())).messages[0] as ClaimedInboxMessage;
   const both = await Promise.all(
     [first, second].map(async (message) => {
@@ -135,12 +147,16 @@ test('one message claimed twice, since its lease had run out, takes effect once'
 
 test('a lease that expires between mark and commit does not let another function claim the message', async () => {
   await store.ingest([inboxRow(), inboxRow({ partitionKey: 'k' })]);
-  const { messages } = await store.claim(claimRequest({ leaseMs: 4_000 }));
+  const { messages } = await store.claim(claimRequest());
+  // A mark locks its rows, so the leases expire first. Only the marking transaction sees its lease as valid.
+  await db.expireInboxLeases();
   const transactions = await Promise.all(messages.map(() => store.begin(limits)));
   for (const [n, message] of messages.entries()) {
-    expect(await store.markProcessed(transactions[n] as (typeof transactions)[0], message)).toBeDefined();
+    const transaction = transactions[n] as (typeof transactions)[0];
+    const valid = { locked_until_utc: secondsFromNow(600) };
+    await db.within(transaction.tx).update('inbox', valid, { id: message.rowId });
+    expect(await store.markProcessed(transaction, message)).toBeDefined();
   }
-  await new Promise((resolve) => setTimeout(resolve, 4_050));
   expect((await store.claim(claimRequest())).messages).toEqual([]);
   await Promise.all(transactions.map((transaction) => transaction.commit()));
   expect((await store.claim(claimRequest())).messages).toEqual([]);
@@ -151,30 +167,36 @@ const locks = engine.endsIdleTransactions
   : 'keeps its locks until its session ends';
 test(`a function frozen inside its transaction ${locks}, and its late commit changes nothing`, async () => {
   await store.ingest([inboxRow({ partitionKey: 'k' })]);
-  const frozen = (await store.claim(claimRequest({ leaseMs: 4_000 }))).messages[0] as ClaimedInboxMessage;
-  const transaction = await store.begin({ ...limits, idleMs: 4_000 });
+  const frozen = (await store.claim(claimRequest())).messages[0] as ClaimedInboxMessage;
+  const transaction = await store.begin({ ...limits, idleMs: 2 * LONG_MS });
+  onTestFinished(() => transaction.destroy());
   await db.effects.write(transaction.tx, 'frozen');
   await store.markProcessed(transaction, frozen);
   // It holds the key's lock: an ingest of the key waits, but not for longer than the limit.
-  const began = performance.now();
   const arriving = store.ingest([inboxRow({ partitionKey: 'k' })]);
   await until(
     () => db.waiting(),
     (count) => count === 1,
   );
-  if (!engine.endsIdleTransactions) await db.endSession(transaction.tx);
+  if (engine.endsIdleTransactions) await reachIdleLimit(transaction.tx);
+  else await db.endSession(transaction.tx);
   await arriving;
-  expect(performance.now() - began).toBeLessThan(limits.lockMs);
   await expect(transaction.commit()).rejects.toThrow();
-  const again = await until(
-    () => store.claim(claimRequest()),
-    ({ messages }) => messages.length > 0,
-  );
+  await db.expireInboxLeases();
+  const again = await store.claim(claimRequest());
   expect(again.messages.map((message) => [message.externalMessageId, message.attempt])).toEqual([
     [frozen.externalMessageId, 2],
   ]);
   expect(await db.effects.all()).toEqual([]);
 });
+
+/** Checks that the transaction has the idle limit of a key's lock, and lets it run out now. */
+async function reachIdleLimit(tx: TestTx): Promise<void> {
+  const name = 'idle_in_transaction_session_timeout';
+  const { rows } = await tx.query('SELECT setting::int AS ms FROM pg_settings WHERE name = $1', [name]);
+  expect(rows).toEqual([{ ms: settlingLimits.idleMs }]);
+  await tx.query(`SET LOCAL ${name} = 1`, []);
+}
 
 test('the legacy unique index allows the default consumer and refuses a second one', async () => {
   const { inbox } = db.tables;

@@ -1,8 +1,10 @@
-import { once } from 'node:events';
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Deadline } from '../../../../shared/core/deadline.ts';
 import { Unavailable } from '../../../../shared/core/errors.ts';
+import { noticeMs } from '../../../../shared/inbox/attempt/slots.ts';
 import { handleDue } from '../../../../shared/inbox/worker/handle-due.ts';
+import { POLL_MS } from '../../../../shared/inbox/worker/supply.ts';
+import { stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { handlingOn } from '../../../support/engine/handling.ts';
 import { claimRequest, inboxRow } from '../../../support/inbox-rows.ts';
@@ -96,6 +98,7 @@ test('a message that lost its lease is given back while others run, and then run
 
 test('a message is not started if the slowest one of an earlier run would not fit', async () => {
   await ingest(['slow']);
+  const skip = stopClock();
   let leftMs = 60_000;
   const run = besideSlow(write, {
     remembered: { slowestMs: 40_000 },
@@ -104,8 +107,12 @@ test('a message is not started if the slowest one of an earlier run would not fi
   await run.started;
   leftMs = 30_000;
   await ingest(['late']);
-  await new Promise((resolve) => setTimeout(resolve, 2_500));
-  expect(await db.count('inbox', { external_message_id: 'late', state: 0 })).toBe(1);
+  using claim = vi.spyOn(db.inbox, 'claim');
+  for (let polls = 0; polls < 3; polls++) {
+    skip(POLL_MS);
+    expect(await db.count('inbox', { external_message_id: 'late', state: 0 })).toBe(1);
+  }
+  expect(claim).not.toHaveBeenCalled();
   await run.finish();
 });
 
@@ -113,10 +120,11 @@ test('a message that the end of the invocation interrupts is not started again i
   await ingest(['quick', 'hangs']);
   let leftMs = 60_000;
   let starts = 0;
+  const skip = stopClock();
   const handler = async ({ id }, { signal }) => {
-    if (id === 'quick') leftMs = 1_500;
+    if (id === 'quick') leftMs = 40_000;
     else {
-      await once(signal, 'abort');
+      skip(leftMs - noticeMs(leftMs));
       leftMs = ++starts === 1 ? 900 : 0;
       signal.throwIfAborted();
     }

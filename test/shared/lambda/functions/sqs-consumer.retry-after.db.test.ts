@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { ReceiveMessageCommand, SendMessageCommand, SQSClient } from '@aws-sdk/client-sqs';
 import type { SQSRecord } from 'aws-lambda';
@@ -12,9 +12,10 @@ import { toRecord } from '../../../../shared/host/records.ts';
 import { sqsConsumerFor } from '../../../../shared/lambda/functions/sqs-consumer.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
-import { stopClock } from '../../../support/clock.ts';
+import { hang, stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
+import { LONG_MS } from '../../../support/patience.ts';
 import { until } from '../../../support/until.ts';
 
 const db = await engine.createDatabase();
@@ -126,7 +127,7 @@ const settings = () =>
     AWS_ENDPOINT_URL_SQS: gate.url,
     RELAYBOX_INBOX_SOURCE: 'shop',
   });
-const context = (ms = 20_000) => {
+const context = (ms = LONG_MS) => {
   const end = Date.now() + ms;
   return { getRemainingTimeInMillis: () => end - Date.now() };
 };
@@ -176,6 +177,7 @@ describe('RetryAfter in an sqsConsumer chooses when the message comes again', ()
     const queue = await sqs.createQueue(names());
     await send(queue, 'a');
     await send(queue, 'slow');
+    const skip = stopClock();
     const thrown = Promise.withResolvers<void>();
     const handler = sqsConsumerFor(lambdaEngine)(
       { consumer: 'emails', settings: settings(), parallelism: 2 },
@@ -183,7 +185,8 @@ describe('RetryAfter in an sqsConsumer chooses when the message comes again', ()
         if (id === 'slow') {
           await thrown.promise;
           // It is caught, and timed, in the same turn.
-          await sleep(3_100);
+          await nextTurn();
+          skip(3_100);
           return;
         }
         thrown.resolve();
@@ -192,7 +195,7 @@ describe('RetryAfter in an sqsConsumer chooses when the message comes again', ()
     );
     await handler({ Records: await receive(queue) }, context());
     const [seconds] = changes.flatMap(({ Entries }) => Entries.map((entry) => entry.VisibilityTimeout));
-    expect(seconds).toBeLessThanOrEqual(7);
+    expect(seconds).toBe(7);
   });
 
   it('with one call per ten records, and none if no handler asks', async () => {
@@ -200,6 +203,7 @@ describe('RetryAfter in an sqsConsumer chooses when the message comes again', ()
     const ids = Array.from({ length: 13 }, (_, index) => `m${index}`);
     await send(queue, ...ids);
     const Records = await receive(queue);
+    stopClock();
     const handler = consumerOf(Object.fromEntries(ids.slice(0, 12).map((id) => [id, 100])));
     expect((await handler({ Records }, context())).batchItemFailures).toHaveLength(12);
     expect(changes.map(({ Entries }) => Entries.length).sort()).toEqual([10, 2]);
@@ -217,6 +221,7 @@ describe('RetryAfter in an sqsConsumer chooses when the message comes again', ()
   it('up to eleven hours and forty minutes: SQS refuses what is more than twelve hours after the receipt', async () => {
     const queue = await sqs.createQueue(names());
     await send(queue, 'a');
+    stopClock();
     await consumerOf({ a: 86_400 })({ Records: await receive(queue) }, context());
     expect(changes.map(({ Entries }) => Entries[0]?.VisibilityTimeout)).toEqual([42_000]);
   });
@@ -264,25 +269,36 @@ describe('if the delay cannot be set', () => {
     '%s: the function still responds, and the message returns after the visibility timeout',
     async (_, fault) => {
       watch(fault);
+      const skip = stopClock();
       const queue = await sqs.createQueue(names(), { visibilitySeconds: 1 });
       await send(queue, 'a');
       const Records = await receive(queue);
-      expect(await consumerOf({ a: 60 })({ Records }, context())).toEqual(answer(...Records));
+      // The SQS client waits before it repeats a call.
+      const ticking = setInterval(skip, 20, 10);
+      const response = consumerOf({ a: 60 })({ Records }, context()).finally(() => clearInterval(ticking));
+      expect(await response).toEqual(answer(...Records));
       expect(changes.length).toBeGreaterThan(0);
       expect(log.join('')).toMatch(/Could not apply RetryAfter/);
+      skip(1_000);
       expect(await seen(queue, 1)).toEqual(['a']);
     },
   );
 
   it('SQS doesn’t answer: the invocation ends in time all the same', async () => {
-    watch({ kind: 'delay', ms: 15_000 });
+    watch({ kind: 'hold', when: 'before', until: hang });
     const queue = await sqs.createQueue(names());
     await send(queue, 'a');
     const Records = await receive(queue);
-    const began = performance.now();
-    expect(await consumerOf({ a: 60 })({ Records }, context(5_000))).toEqual(answer(...Records));
-    expect(performance.now() - began).toBeLessThan(5_000);
-    expect(changes).not.toEqual([]);
+    const skip = stopClock();
+    const handler = sqsConsumerFor(lambdaEngine)({ consumer: 'emails', settings: settings() }, () => {
+      // Leave less time than the SQS client's own timeout.
+      vi.setSystemTime(Date.now() + LONG_MS - 4_000);
+      throw new RetryAfter(60);
+    });
+    const response = handler({ Records }, context());
+    await until(() => changes.length, Boolean);
+    skip(3_999);
+    expect(await response).toEqual(answer(...Records));
     expect(log.join('')).toMatch(/SQS did not answer/);
   });
 
@@ -304,8 +320,9 @@ describe('on a laptop', () => {
       name: 'emails',
       entry: fileURLToPath(new URL('../../../fixtures/impatient-function.ts', import.meta.url)),
       env: { RELAYBOX_DATABASE_URL: db.url, AWS_ENDPOINT_URL_SQS: sqs.endpoint },
-      timeoutMs: 20_000,
+      timeoutMs: LONG_MS,
     });
+    const began = performance.now();
     const attempts: { at: number; delivered: boolean }[] = [];
     const onDelivery = (_: SQSRecord, delivered: boolean) =>
       attempts.push({ at: performance.now(), delivered });
@@ -319,8 +336,7 @@ describe('on a laptop', () => {
     await trigger.stop();
     await host.stop();
     expect(attempts.map(({ delivered }) => delivered)).toEqual([false, true]);
-    const [first, second] = attempts.map(({ at }) => at) as [number, number];
-    expect(second - first).toBeGreaterThan(900);
+    expect(attempts[1]?.at).toBeGreaterThan(began + 900);
     expect(await db.effects.all()).toEqual(['a']);
   });
 });

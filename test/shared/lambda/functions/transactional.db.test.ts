@@ -10,7 +10,7 @@ import {
 } from '../../../../shared/lambda/functions/transactional.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
-import { hang } from '../../../support/clock.ts';
+import { hang, stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
 import type { Sql, TestTx } from '../../../support/engine/test-engine.ts';
@@ -390,14 +390,13 @@ describe('crash-proof: a transaction that is left over', () => {
   });
 
   it('in the middle of a statement is destroyed without waiting for it', async () => {
-    const handler = middy({ timeoutEarlyInMillis: 100 })
+    // A ROLLBACK would wait behind the statement, and its timeout never comes on a stopped clock.
+    stopClock();
+    const handler = middy({ timeoutEarlyInMillis: 3_599_900 })
       .use(ours())
-      .handler(async (_event, { relaybox: { tx } }) => {
-        await db.dawdle(tx, 20);
-      });
-    const started = performance.now();
-    await expect(handler({}, contextOf(400))).rejects.toThrow();
-    expect(performance.now() - started).toBeLessThan(15_000);
+      .use(orderFirst)
+      .handler((_event, { relaybox: { tx } }) => db.dawdle(tx, 3_600));
+    await expect(handler({}, contextOf(3_600_000))).rejects.toThrow(/aborted/);
   });
 
   it('by an invocation whose time is over is destroyed when the next one starts', async () => {

@@ -3,8 +3,11 @@ import { ConfigurationError, TransactionError } from '../../../../shared/core/er
 import { withTransactionFor } from '../../../../shared/lambda/functions/with-transaction.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
+import { stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
+import { LONG_MS } from '../../../support/patience.ts';
+import { until } from '../../../support/until.ts';
 
 const withTransaction = withTransactionFor(lambdaEngine);
 const db = await engine.createDatabase();
@@ -78,12 +81,17 @@ it('refuses its tools after it has ended', async () => {
 
 it("rolls back at the invocation's end, although the work is still running", async () => {
   await withTransaction(({ tx }) => db.effects.write(tx, 'warm'), options);
+  const skip = stopClock();
   const done = withTransaction(
     async ({ tx }) => {
       await db.effects.write(tx, 'late');
-      await expect.poll(() => db.openTransactions()).toBe(0);
+      skip(LONG_MS);
+      await until(
+        () => db.openTransactions(),
+        (count) => count === 0,
+      );
     },
-    { ...options, context: { getRemainingTimeInMillis: () => 1_500 } },
+    { ...options, context: { getRemainingTimeInMillis: () => LONG_MS } },
   );
   await expect(done).rejects.toThrow(TransactionError);
   expect(await db.effects.all()).toEqual(['warm']);

@@ -14,9 +14,12 @@ import {
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
 import { lambdaContext, sqsEvent } from '../../../../shared/testing/events.ts';
+import { stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
 import { inboxRow } from '../../../support/inbox-rows.ts';
+import { LONG_MS } from '../../../support/patience.ts';
+import { until } from '../../../support/until.ts';
 
 // The real one speaks once per process, which would hide a wrong warning from every later test.
 vi.mock('../../../../shared/core/warn.ts');
@@ -210,6 +213,8 @@ it('does not join a transaction of another engine', async () => {
 });
 
 it("applies each call's options to its own adds, and wakes once after the commit", async () => {
+  // A call waits only briefly for its wake.
+  stopClock();
   const schema = z.object({ cents: z.number() });
   const messages = defineMessages({ paid: { destination: 'payments', schema } });
   const woken: number[] = [];
@@ -235,13 +240,18 @@ it("applies each call's options to its own adds, and wakes once after the commit
 
 it('refuses to join, and commits nothing, in work that its time limit has cut off', async () => {
   await write('warm');
+  const skip = stopClock();
   const done = withTransaction(
     async () => {
       await write('early');
-      await expect.poll(() => db.openTransactions(), { timeout: 20_000 }).toBe(0);
+      skip(LONG_MS);
+      await until(
+        () => db.openTransactions(),
+        (count) => count === 0,
+      );
       await write('late');
     },
-    { settings, context: { getRemainingTimeInMillis: () => 1_000 } },
+    { settings, context: { getRemainingTimeInMillis: () => LONG_MS } },
   );
   await expect(done).rejects.toThrow(TransactionError);
   expect(await db.effects.all()).toEqual(['warm']);

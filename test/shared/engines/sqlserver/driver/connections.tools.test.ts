@@ -1,7 +1,6 @@
 import { createServer, type Socket } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
 import sql from 'mssql';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DatabaseUnavailable, TransactionError } from '../../../../../shared/core/errors.ts';
 import {
   poolConfig,
@@ -12,6 +11,7 @@ import {
   connect,
   type SqlServerDatabase,
 } from '../../../../../shared/engines/sqlserver/driver/connections.ts';
+import { stopClock } from '../../../../support/clock.ts';
 import { errorWith } from '../../../../support/errors.ts';
 import { type TdsReply, type TdsRequest, type TdsServer, tdsServer } from '../../../../support/tds-server.ts';
 import { until } from '../../../../support/until.ts';
@@ -26,14 +26,19 @@ afterEach(async () => {
 async function world(
   answer?: (request: TdsRequest) => TdsReply | undefined,
   options: ConnectOptions = {},
-): Promise<{ readonly server: TdsServer; readonly database: SqlServerDatabase }> {
+): Promise<{ readonly server: TdsServer; readonly database: SqlServerDatabase; skip(ms: number): void }> {
+  // Logins and pings have limits of a few seconds.
+  const skip = stopClock();
+  // The driver's pool goes on by timers of 0 ms.
+  const ticking = setInterval(skip, 5, 0);
+  onTestFinished(() => clearInterval(ticking));
   const server = await tdsServer(answer);
   const database = connect({ url: `sqlserver://sa:secret@127.0.0.1:${server.port}/app` }, options);
   ending.push(
     () => server.close(),
     () => database.end(),
   );
-  return { server, database };
+  return { server, database, skip };
 }
 
 const limits = { idleMs: 5_000, lockMs: 1_500, statementMs: 5_000 };
@@ -105,16 +110,15 @@ describe('connections to SQL Server', () => {
   });
 
   it('give a statement up in its time, and are closed: what it began is rolled back there', async () => {
-    let limitMs = 200;
-    const { server, database } = await world(
+    const { server, database, skip } = await world(
       (request) => (request.kind === 'rpc' && request.includes('WAIT') ? { silent: true } : undefined),
-      { queryTimeoutMs: () => limitMs, max: 1 },
+      { queryTimeoutMs: () => 200, max: 1 },
     );
-    const before = performance.now();
-    await expect(database.query('WAIT')).rejects.toThrow(DatabaseUnavailable);
+    const givenUp = expect(database.query('WAIT')).rejects.toThrow(DatabaseUnavailable);
+    await until(() => rpcs(server).length === 1, Boolean);
     // The driver's own cancel would wait for another five seconds.
-    expect(performance.now() - before).toBeLessThan(5_000);
-    limitMs = 20_000;
+    skip(200);
+    await givenUp;
     await database.query('SELECT 1');
     expect(logins(server)).toBe(2);
     await expect.poll(() => server.open()).toBe(1);
@@ -128,17 +132,19 @@ describe('connections to SQL Server', () => {
 
   it('that a freeze has killed are found within two seconds, and replaced', async () => {
     let frozen = false;
-    const { server, database } = await world(
+    const { server, database, skip } = await world(
       ({ kind, connection }) =>
         frozen && kind === 'batch' && connection === 1 ? { silent: true } : undefined,
       { trustedMs: 20, max: 1 },
     );
     await database.query('SELECT 1');
     frozen = true;
-    await sleep(40);
-    const before = performance.now();
-    await database.query('SELECT 1');
-    expect(performance.now() - before).toBeLessThan(4_000);
+    skip(40);
+    const before = server.requests.length;
+    const answered = database.query('SELECT 1');
+    await until(() => server.requests.length > before, Boolean);
+    skip(2_000);
+    await answered;
     expect(rpcs(server).map(({ connection }) => connection)).toEqual([1, 2]);
   });
 
