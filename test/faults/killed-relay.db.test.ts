@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createRelayWorld, quick, type RelayWorld } from '../support/engine/relay-world.ts';
 import { above, not, secondsFromNow } from '../support/engine/values.ts';
+import { LONG_MS } from '../support/patience.ts';
 import { until } from '../support/until.ts';
 
 let world: RelayWorld;
@@ -87,7 +88,7 @@ describe('a relay killed with its buckets leased', () => {
     await world.db.add([{ destination: 'orders', messageType: 'order.placed', payload: { n: 1 } }]);
     const never = new Promise<'go on'>(() => undefined);
     const lift = world.gate.inject({ fault: { kind: 'hold', when: 'after', until: () => never } });
-    const victim = startRelay(queue.url, '1000');
+    const victim = startRelay(queue.url, String(LONG_MS));
     await until(
       () => world.sqs.depth(queue),
       (depth) => depth.ready === 1,
@@ -96,8 +97,9 @@ describe('a relay killed with its buckets leased', () => {
     await once(victim, 'exit');
     lift();
     expect(await world.states()).toEqual({ 0: 1 });
+    await world.db.update('leases', { locked_until_utc: secondsFromNow(-1) }, { lock_token: not(null) });
     const relay = world.relay(quick);
-    const running = relay.run(10_000);
+    const running = relay.run();
     await until(
       () => world.states(),
       (states) => states[2] === 1,

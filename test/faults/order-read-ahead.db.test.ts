@@ -5,6 +5,7 @@ import type { FullOutboxStore } from '../../shared/outbox/store/store.ts';
 import type { Publisher } from '../../shared/publish/publisher.ts';
 import { keysByBucket } from '../support/engine/outbox-harness.ts';
 import { createRelayWorld, quick, type RelayWorld } from '../support/engine/relay-world.ts';
+import { secondsFromNow } from '../support/engine/values.ts';
 import { until } from '../support/until.ts';
 
 let world: RelayWorld;
@@ -38,10 +39,11 @@ it('a slow read does not let a new message overtake an unparked one of its key',
     classify: (error) => ({ kind: 'failed', reason: String(error) }),
   };
   world.destination('orders', publisher as Publisher);
-  const scheduled = { ...quick, mode: 'scheduled' } as const;
+  const retry = { firstSeconds: 600, factor: 1, maxSeconds: 600 };
+  const scheduled = { ...quick, retry, mode: 'scheduled' } as const;
 
   // The head fails and waits. The next read parks its follower.
-  await world.relay(scheduled).run(10_000);
+  await world.relay(scheduled).run();
   await until(
     () => world.db.count('outbox', { payload: '2', parked: true }),
     (parked) => parked === 1,
@@ -54,9 +56,9 @@ it('a slow read does not let a new message overtake an unparked one of its key',
     onFirst = async () => undefined;
     await world.db.add([message(key, 3)]);
   };
-  await new Promise((resolve) => setTimeout(resolve, 300));
-  await world.relay(scheduled, silent, withSlowReadAhead).run(10_000);
-  await world.relay(scheduled).run(10_000);
+  await world.db.update('outbox', { next_attempt_at_utc: secondsFromNow(0) }, { retry_count: 1 });
+  await world.relay(scheduled, silent, withSlowReadAhead).run();
+  await world.relay(scheduled).run();
   expect(sent).toEqual(['1', '2', '3']);
 });
 

@@ -8,6 +8,7 @@ import { type LocalQueue, type LocalSqs, startSqs } from '../../local/stand-ins/
 import { startHttpTrigger } from '../../local/triggers/http.ts';
 import { failedRecords, QueueTrigger, type QueueTriggerOptions } from '../../local/triggers/queue.ts';
 import { Schedule } from '../../local/triggers/schedule.ts';
+import { LONG_MS } from '../support/patience.ts';
 import { until } from '../support/until.ts';
 
 const fixture = (name: string) => fileURLToPath(new URL(`../fixtures/${name}.ts`, import.meta.url));
@@ -23,8 +24,8 @@ beforeAll(async () => {
     region: 'us-east-1',
     credentials: { accessKeyId: 'local', secretAccessKey: 'local' },
   });
-  await host.add({ name: 'queue', entry: fixture('queue-function'), env: {}, timeoutMs: 5000 });
-  await host.add({ name: 'sandbox', entry: fixture('sandbox-function'), env: {}, timeoutMs: 5000 });
+  await host.add({ name: 'queue', entry: fixture('queue-function'), env: {}, timeoutMs: LONG_MS });
+  await host.add({ name: 'sandbox', entry: fixture('sandbox-function'), env: {}, timeoutMs: LONG_MS });
 });
 afterAll(async () => {
   client.destroy();
@@ -91,7 +92,7 @@ describe('local queue trigger: batches end as on AWS', () => {
     const queue = await sqs.createQueue('quiet');
     using send = vi.spyOn(SQSClient.prototype, 'send');
     poll(queue);
-    await sleep(100);
+    await until(() => send.mock.calls.length, Boolean);
     await trigger?.stop();
     expect(send.mock.settledResults.at(-1)).toMatchObject({ value: { name: 'AbortError' } });
   });

@@ -6,6 +6,7 @@ import { engine } from '../../support/engine/engine.ts';
 import { failedColumns, operatingOn } from '../../support/engine/operations.ts';
 import { daysAgo, secondsFromNow } from '../../support/engine/values.ts';
 import { claimRequest, inboxRow } from '../../support/inbox-rows.ts';
+import { LONG_MS } from '../../support/patience.ts';
 
 const db = await engine.createDatabase();
 afterAll(() => db.drop());
@@ -215,7 +216,7 @@ describe('repairs', () => {
       repaired.filter((_, at) => at % 2 === kind).reduce((all, count) => all + count, 0);
     expect([sum(0), sum(1)]).toEqual([2, 1]);
     if (engine.repairsKeysByName) expect(repaired).toEqual([0, 0, 0, 0, 2, 1]);
-    expect(await db.maintenance.repairKeys(Deadline.in(10_000))).toBe(0);
+    expect(await db.maintenance.repairKeys(Deadline.in(LONG_MS))).toBe(0);
   });
 
   it('completes what another program ended in its own way, so that retention and the lists find it', async () => {

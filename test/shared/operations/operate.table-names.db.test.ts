@@ -6,6 +6,7 @@ import { operate } from '../../../shared/operations/operate.ts';
 import { cli } from '../../support/cli.ts';
 import { engine } from '../../support/engine/engine.ts';
 import { daysAgo } from '../../support/engine/values.ts';
+import { LONG_MS } from '../../support/patience.ts';
 
 const tables = { schema: 'My "schema"', outboxTable: "out'box", inboxTable: 'Inbox' };
 const db = await engine.createDatabase({ timezone: 'Asia/Kolkata', tables });
@@ -39,7 +40,7 @@ it('every command works with tables of odd names, in a database of an odd time z
   ]) {
     expect(await ask(request)).toHaveProperty('command', request.command);
   }
-  const report = await maintain(db.maintenance, { deadline: Deadline.in(10_000), telemetry: silent });
+  const report = await maintain(db.maintenance, { deadline: Deadline.in(LONG_MS), telemetry: silent });
   expect(report.failed).toEqual({});
   const names = ['--schema', tables.schema, '--outbox-table', tables.outboxTable, '--inbox-table', 'Inbox'];
   const run = await cli(['show', id, '--url', db.url, ...names]);

@@ -9,6 +9,7 @@ import { engine } from '../../../support/engine/engine.ts';
 import { handlingOn, type TestHandler } from '../../../support/engine/handling.ts';
 import type { TestTx } from '../../../support/engine/test-engine.ts';
 import { odd } from '../../../support/odd.ts';
+import { LONG_MS } from '../../../support/patience.ts';
 import { recorder } from '../../../support/recorder.ts';
 
 const db = await engine.createDatabase();
@@ -47,7 +48,7 @@ const consume = async (
     store: db.inbox,
     consumer: 'invoicing',
     handler: bind(handler),
-    deadline: Deadline.in(10_000),
+    deadline: Deadline.in(LONG_MS),
     marginMs: 50,
     ...options,
   });

@@ -268,7 +268,7 @@ describe('tables by other names', () => {
       const again = only(await readAll(store, lease));
       const result = await store.settle(lease, outcome({ published: [again] }), KEEP);
       expect(result.freed).toEqual([again.bucket]);
-      await store.markUnavailable({ destination: LANE, reason: 'x', pauseSeconds: 5, tried: [] });
+      await store.markUnavailable({ destination: LANE, reason: 'x', pauseSeconds: 600, tried: [] });
       expect(await dueLanes(store)).toEqual([]);
       expect(await secondsToNextDue(store)).toBeGreaterThan(0);
     } finally {

@@ -169,10 +169,10 @@ describe('the next due time', () => {
     await store.add([outboxRow(), outboxRow({ delaySeconds: 5 })]);
     await pause(LANE);
     expect(await secondsToNextDue(store)).toBeUndefined();
-    await db.update('lanes', { paused_until_utc: secondsFromNow(70) });
+    await db.update('lanes', { paused_until_utc: secondsFromNow(120) });
     const seconds = await secondsToNextDue(store);
     expect(seconds).toBeGreaterThan(60);
-    expect(seconds).toBeLessThanOrEqual(70);
+    expect(seconds).toBeLessThanOrEqual(120);
   });
 
   it('is the retry’s, not that of what is parked behind it', async () => {

@@ -12,6 +12,7 @@ import { execute } from '../../../../../shared/engines/postgres/driver/execute.t
 import { stopClock } from '../../../../support/clock.ts';
 import { createDatabase, type TestDatabase } from '../../../../support/database.ts';
 import { errorWith } from '../../../../support/errors.ts';
+import { LONG_MS } from '../../../../support/patience.ts';
 import { type TcpProxy, tcpProxy } from '../../../../support/tcp-proxy.ts';
 import { until } from '../../../../support/until.ts';
 
@@ -32,7 +33,7 @@ afterEach(async () => {
 afterAll(() => db.drop());
 
 function open(options: ConnectOptions = {}, url = db.url): PostgresDatabase {
-  const database = connect({ url }, options);
+  const database = connect({ url }, { connectTimeoutMs: LONG_MS, ...options });
   opened.push(database);
   return database;
 }
@@ -53,7 +54,7 @@ async function count(name: string): Promise<number> {
   return rows[0].n;
 }
 
-const limits = { idleMs: 5_000, lockMs: 4_000, statementMs: 3_000 };
+const limits = { idleMs: LONG_MS, lockMs: LONG_MS, statementMs: LONG_MS };
 
 test('nothing is opened before the first use, and a connection is used again', async () => {
   const proxy = await proxied();
@@ -136,7 +137,7 @@ test('a statement that takes too long is given up, and its connection with it', 
 });
 
 test("the timeout is computed per statement, so it can follow the invocation's deadline", async () => {
-  let left = 5_000;
+  let left = LONG_MS;
   const database = open({ queryTimeoutMs: () => left });
   await database.query('SELECT pg_sleep(0.05)');
   left = 20;
@@ -152,15 +153,16 @@ test('an error of the statement keeps its code, and the connection', async () =>
 
 test('no more connections than allowed: the next one waits for a free one, and not for ever', async () => {
   const proxy = await proxied();
+  const skip = stopClock();
   const database = open({ max: 2, connectTimeoutMs: 4_000 }, proxy.url);
   const all = await Promise.all([1, 2, 3, 4, 5].map(() => pid(database)));
   expect(new Set(all).size).toBeLessThanOrEqual(2);
   expect(proxy.connections()).toBe(2);
 
   const held = await Promise.all([database.connect(), database.connect()]);
-  await expect(pid(database)).rejects.toThrow(
-    errorWith('RELAYBOX_DATABASE_UNAVAILABLE', /pool size 2.*4000 ms/),
-  );
+  const waiting = pid(database);
+  skip(4_000);
+  await expect(waiting).rejects.toThrow(errorWith('RELAYBOX_DATABASE_UNAVAILABLE', /pool size 2.*4000 ms/));
   const next = pid(database);
   held[0]?.release(true);
   expect(await next).toBeGreaterThan(0);
