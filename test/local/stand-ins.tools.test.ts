@@ -1,5 +1,4 @@
 import { networkInterfaces } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
 import {
   DescribeEventBusCommand,
   EventBridgeClient,
@@ -11,11 +10,14 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type LocalEventBridge, startEventBridge } from '../../local/stand-ins/eventbridge.ts';
 import { type FaultGate, openGate } from '../../local/stand-ins/faults.ts';
 import { type LocalQueue, type LocalSqs, startSqs } from '../../local/stand-ins/sqs.ts';
+import { hang } from '../support/clock.ts';
 
 const sdk = {
   region: 'us-east-1',
   credentials: { accessKeyId: 'local', secretAccessKey: 'local' },
   maxAttempts: 1,
+  // A server closes an idle socket after five seconds, even if a request is about to use it.
+  requestHandler: { httpAgent: { keepAlive: false } },
 };
 
 let sqs: LocalSqs;
@@ -187,8 +189,6 @@ describe('local EventBridge: refuses what AWS refuses', () => {
 describe('local fault gate: the broker misbehaves on demand', () => {
   it('is down, and comes back at the same address', async () => {
     await gate.down();
-    // A kept-alive connection breaks; the next one is refused.
-    await expect(put(entry())).rejects.toMatchObject({ code: expect.stringMatching(/^ECONNRE/) });
     await expect(put(entry())).rejects.toMatchObject({ code: 'ECONNREFUSED' });
     await gate.up();
     expect((await put(entry())).FailedEntryCount).toBe(0);
@@ -196,9 +196,13 @@ describe('local fault gate: the broker misbehaves on demand', () => {
   });
 
   it('cuts a request that is under way when it goes down', async () => {
-    const remove = gate.inject({ fault: { kind: 'delay', ms: 5000 } });
+    const arrived = Promise.withResolvers<void>();
+    const remove = gate.inject({
+      fault: { kind: 'hold', when: 'before', until: hang },
+      onHit: () => arrived.resolve(),
+    });
     const sending = expect(put(entry())).rejects.toMatchObject({ code: 'ECONNRESET' });
-    await sleep(100);
+    await arrived.promise;
     await gate.down();
     await sending;
     remove();

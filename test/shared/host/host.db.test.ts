@@ -15,7 +15,7 @@ import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { freePort } from '../../../shared/testing/postgres.ts';
 import { stopClock } from '../../support/clock.ts';
 import { engine } from '../../support/engine/engine.ts';
-import { allowIdleKeyLocks } from '../../support/engine/key-locks.ts';
+import { allowIdleKeyLocks } from '../../support/engine/idle-limits.ts';
 import { lambdaEngine } from '../../support/engine/lambda.ts';
 import { receivingFunctions, recordOf } from '../../support/engine/receiving.ts';
 import { daysAgo } from '../../support/engine/values.ts';

@@ -7,6 +7,8 @@ import type { Publisher } from '../../../shared/publish/publisher.ts';
 import { engine } from '../../support/engine/engine.ts';
 import { failedColumns, operatingOn } from '../../support/engine/operations.ts';
 import { not } from '../../support/engine/values.ts';
+import { LONG_MS } from '../../support/patience.ts';
+import { until } from '../../support/until.ts';
 
 const db = await engine.createDatabase();
 afterAll(() => db.drop());
@@ -32,7 +34,7 @@ async function relay(sent: string[], options: { ms?: number; signal?: AbortSigna
   await runRelay({
     store: db.instance().outbox,
     destinations: new Map([['orders', publisher(sent, options.ms) as Publisher]]),
-    deadline: Deadline.in(25_000),
+    deadline: Deadline.in(LONG_MS),
     signal: options.signal ?? new AbortController().signal,
     telemetry: silent,
     options: { ...relayDefaults, mode: options.signal ? 'continuous' : 'scheduled', pollMs: 50 },
@@ -67,8 +69,9 @@ describe('a lane that relays work on without a pause', () => {
     await db.insertMany('outbox', Array(30_000).fill({}));
     const ids = await Promise.all([1, 2, 3].map(() => row(failedColumns())));
     const stop = new AbortController();
-    const relays = [1, 2].map(() => relay([], { ms: 20, signal: stop.signal }));
-    await new Promise((resolve) => setTimeout(resolve, 500));
+    const sent: string[] = [];
+    const relays = [1, 2].map(() => relay(sent, { ms: 20, signal: stop.signal }));
+    await until(() => sent.length, Boolean);
     const { changed } = await ask({ command: 'requeue', ids, waitSeconds: 20 });
     expect(changed).toHaveLength(3);
     expect(await db.count('outbox', { state: 0 })).toBeGreaterThan(0);

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { Rejected } from '../../../shared/core/errors.ts';
 import type { Failure } from '../../../shared/core/failure.ts';
 import type { OutgoingMessage } from '../../../shared/message/message.ts';
@@ -13,6 +13,13 @@ import { claimedMessage } from '../../support/messages.ts';
 
 class Outage extends Error {}
 class BadCall extends Error {}
+
+// A batch compares the times of its calls, and ends early if they are slow. This clock keeps only their order.
+beforeEach(() => {
+  let readings = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => ++readings / 1000);
+  return () => clock.mockRestore();
+});
 
 /** A broker that answers as told; `calls` keeps what it was sent. */
 function broker(answer: (call: readonly OutgoingMessage[]) => readonly SendOutcome[]) {

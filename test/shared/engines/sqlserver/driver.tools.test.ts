@@ -18,6 +18,7 @@ import { sqlServerOutbox } from '../../../../shared/engines/sqlserver/producer.t
 import { checkSchema } from '../../../../shared/engines/sqlserver/schema/check.ts';
 import { classify } from '../../../../shared/inbox/attempt/classify.ts';
 import { errorWith } from '../../../support/errors.ts';
+import { LONG_MS } from '../../../support/patience.ts';
 import { type TdsRequest, tdsServer } from '../../../support/tds-server.ts';
 import { until } from '../../../support/until.ts';
 
@@ -32,7 +33,7 @@ async function start(
   const login = { user: 'sa', credentials: { password: 'secret' } };
   const database = connect(
     { host: '127.0.0.1', port: server.port, database: 'app', ...login, ...host },
-    options,
+    { connectTimeoutMs: LONG_MS, ...options },
   );
   onTestFinished(async () => {
     await server.close();

@@ -173,7 +173,7 @@ describe('near the deadline', () => {
     const slow: TestHandler = async (message, tools) => {
       await write(message, tools);
       if (message.id === 'a') return skip(2_000);
-      skip(8_000);
+      skip(LONG_MS - 2_000);
       await hang();
     };
     const failures = await consume(records, slow, { parallelism: 1 });

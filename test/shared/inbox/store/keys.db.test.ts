@@ -89,11 +89,11 @@ describe('a key’s messages are handled one at a time, in order of arrival', ()
     ]);
     const { messages } = await store.claim(placed);
     expect(messages.map((message) => message.partitionKey)).toEqual(['k', 'other']);
-    expect((await fail(messages[0] as ClaimedInboxMessage, 60)).nextTypes).toEqual([]);
+    expect((await fail(messages[0] as ClaimedInboxMessage, 600)).nextTypes).toEqual([]);
     await succeed(messages[1] as ClaimedInboxMessage);
     expect(await take()).toBeUndefined();
     const seconds = await store.secondsToNextDue({ consumer: '', messageType: 'order.placed' });
-    expect(seconds).toBeGreaterThan(55);
+    expect(seconds).toBeGreaterThan(550);
   });
 
   test('under `block` a Failed message holds its key until a person decides', async () => {

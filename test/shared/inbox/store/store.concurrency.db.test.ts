@@ -3,7 +3,7 @@ import { ConfigurationError } from '../../../../shared/core/errors.ts';
 import { settlingLimits } from '../../../../shared/inbox/store/settle.ts';
 import type { ClaimedInboxMessage, FullInboxStore } from '../../../../shared/inbox/store/store.ts';
 import { engine } from '../../../support/engine/engine.ts';
-import { allowIdleKeyLocks } from '../../../support/engine/key-locks.ts';
+import { allowIdleKeyLocks, reachIdleLimit } from '../../../support/engine/idle-limits.ts';
 import type { TestTx } from '../../../support/engine/test-engine.ts';
 import { not, secondsFromNow } from '../../../support/engine/values.ts';
 import { claimRequest, inboxRow, limits } from '../../../support/inbox-rows.ts';
@@ -178,7 +178,7 @@ test(`a function frozen inside its transaction ${locks}, and its late commit cha
     () => db.waiting(),
     (count) => count === 1,
   );
-  if (engine.endsIdleTransactions) await reachIdleLimit(transaction.tx);
+  if (engine.endsIdleTransactions) await reachIdleLimit(transaction.tx, settlingLimits.idleMs);
   else await db.endSession(transaction.tx);
   await arriving;
   await expect(transaction.commit()).rejects.toThrow();
@@ -189,14 +189,6 @@ test(`a function frozen inside its transaction ${locks}, and its late commit cha
   ]);
   expect(await db.effects.all()).toEqual([]);
 });
-
-/** Checks that the transaction has the idle limit of a key's lock, and lets it run out now. */
-async function reachIdleLimit(tx: TestTx): Promise<void> {
-  const name = 'idle_in_transaction_session_timeout';
-  const { rows } = await tx.query('SELECT setting::int AS ms FROM pg_settings WHERE name = $1', [name]);
-  expect(rows).toEqual([{ ms: settlingLimits.idleMs }]);
-  await tx.query(`SET LOCAL ${name} = 1`, []);
-}
 
 test('the legacy unique index allows the default consumer and refuses a second one', async () => {
   const { inbox } = db.tables;

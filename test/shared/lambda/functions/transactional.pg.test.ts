@@ -8,8 +8,11 @@ import type {
 } from '../../../../shared/lambda/functions/transactional.ts';
 import { closeConnections, transactional } from '../../../../shared/lambda/postgres/index.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
+import { stopClock } from '../../../support/clock.ts';
+import { reachIdleLimit } from '../../../support/engine/idle-limits.ts';
 import { errorWith } from '../../../support/errors.ts';
 import { createMigratedDatabase, type MigratedDatabase } from '../../../support/migrated.ts';
+import { LONG_MS } from '../../../support/patience.ts';
 
 let database: MigratedDatabase;
 const wake = vi.fn(async () => undefined);
@@ -104,10 +107,12 @@ describe('transactional() on PostgreSQL', () => {
   );
 
   it('a transaction left over by a function that is frozen for good is ended by the server', async () => {
+    // A frozen function runs no timers.
+    stopClock();
     const middleware = ours();
     const left = {
       event: {},
-      context: contextOf(4_000),
+      context: contextOf(LONG_MS),
       response: undefined,
       error: undefined,
       internal: {},
@@ -115,6 +120,7 @@ describe('transactional() on PostgreSQL', () => {
     await middleware.before?.(left as never);
     const { tx } = (left.context as TransactionalContext<PostgresTx>).relaybox;
     await tx.query("INSERT INTO orders (id) VALUES ('left')");
+    await reachIdleLimit(tx, LONG_MS);
     await noneInTransaction();
     expect(await orders()).toEqual([]);
   });

@@ -4,6 +4,7 @@ import { execute } from '../../../../../shared/engines/postgres/driver/execute.t
 import { postgresInboxStore } from '../../../../../shared/engines/postgres/inbox/store.ts';
 import { claimRequest, inboxRow, limits } from '../../../../support/inbox-rows.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
+import { LONG_MS } from '../../../../support/patience.ts';
 
 const strict = await createMigratedDatabase({ default_transaction_isolation: 'serializable' });
 const usual = await createMigratedDatabase();
@@ -19,7 +20,7 @@ afterAll(async () => {
 });
 
 function open(url = strict.url): PostgresDatabase {
-  const database = connect({ url });
+  const database = connect({ url }, { connectTimeoutMs: LONG_MS });
   opened.push(database);
   return database;
 }
@@ -50,7 +51,7 @@ describe('on a database whose default isolation is serializable', () => {
   });
 
   test('they still do after a handler has set its own, on the same connection', async () => {
-    const database = connect({ url: strict.url }, { max: 1 });
+    const database = connect({ url: strict.url }, { max: 1, connectTimeoutMs: LONG_MS });
     opened.push(database);
     const transaction = await database.begin(limits);
     await transaction.tx.query("SET default_transaction_isolation = 'repeatable read'");

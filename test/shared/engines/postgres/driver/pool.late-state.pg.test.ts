@@ -1,4 +1,5 @@
 /** The server sends an error first, and the session's state after it. Here, a proxy holds that state back. */
+
 import { once } from 'node:events';
 import { type AddressInfo, createServer, connect as dial } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -8,6 +9,7 @@ import { watchOf } from '../../../../../shared/engines/postgres/driver/connectio
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import { execute } from '../../../../../shared/engines/postgres/driver/execute.ts';
 import { createDatabase } from '../../../../support/database.ts';
+import { LONG_MS } from '../../../../support/patience.ts';
 
 const db = await createDatabase();
 afterAll(() => db.drop());
@@ -37,7 +39,7 @@ async function holdingProxy() {
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const url = Object.assign(new URL(db.url), { port: (server.address() as AddressInfo).port }).href;
-  const database = connect({ url }, { max: 1 });
+  const database = connect({ url }, { max: 1, connectTimeoutMs: LONG_MS });
   const client = await database.connect();
   const reported = once(Reflect.get(client, 'connection'), 'errorMessage');
   client.release();
