@@ -11,5 +11,15 @@ export function stopClock(): (ms: number) => void {
   return (ms) => void vi.advanceTimersByTime(ms);
 }
 
+/**
+ * Like `stopClock`, but the time goes on in small steps while the process runs. A stall counts as one step. Use it where
+ * a poll or a backoff must end, and a short timeout of the product must not.
+ */
+export function steadyClock(): void {
+  const skip = stopClock();
+  const steps = setInterval(() => skip(20), 20);
+  onTestFinished(() => clearInterval(steps));
+}
+
 /** Never settles. */
 export const hang = () => new Promise<never>(() => undefined);

@@ -370,7 +370,8 @@ test('ingest ends its poll before it stops, so SQS never answers a poll that has
   const [polling, sent] = [Promise.withResolvers<void>(), Promise.withResolvers<'go on'>()];
   gate.inject({
     fault: { kind: 'hold', when: 'before', until: () => sent.promise },
-    match: ({ target }) => target.endsWith('ReceiveMessage'),
+    // A host's first poll is short, and so is its timeout.
+    match: ({ body }) => JSON.parse(body).WaitTimeSeconds > 1,
     onHit: () => polling.resolve(),
   });
   const { queue, settings } = await system({ AWS_ENDPOINT_URL_SQS: gate.url });

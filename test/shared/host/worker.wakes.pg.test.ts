@@ -1,4 +1,5 @@
 /** Every host here polls once in 15 minutes, so only a wake can make a test pass. */
+
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -20,6 +21,7 @@ import type { Publisher } from '../../../shared/publish/publisher.ts';
 import { MemoryOutboxStore } from '../../../shared/store-suite/memory/outbox-store.ts';
 import { OutboxTables } from '../../../shared/store-suite/memory/outbox-tables.ts';
 import { sqsEvent } from '../../../shared/testing/events.ts';
+import { steadyClock } from '../../support/clock.ts';
 import { createMigratedDatabase } from '../../support/migrated.ts';
 import { tcpProxy } from '../../support/tcp-proxy.ts';
 import { watchWarnings } from '../../support/warnings.ts';
@@ -33,6 +35,7 @@ let hosts: Host[];
 /** The types of the messages that reached a handler or the broker. */
 let seen: string[];
 
+beforeEach(steadyClock);
 beforeEach(async () => {
   [hosts, seen] = [[], []];
   await db.pool.query('TRUNCATE shop.inbox_messages, shop.inbox_keys, shop.outbox_messages');

@@ -8,7 +8,7 @@ import { closeConnections } from '../../../shared/lambda/runtime/connections.ts'
 import { readSettings, type Settings } from '../../../shared/lambda/settings/environment.ts';
 import type { OutgoingMessage } from '../../../shared/message/message.ts';
 import type { Publisher, SendOutcome } from '../../../shared/publish/publisher.ts';
-import { stopClock } from '../../support/clock.ts';
+import { steadyClock, stopClock } from '../../support/clock.ts';
 import { engine } from '../../support/engine/engine.ts';
 import { adminEngine, lambdaEngine } from '../../support/engine/lambda.ts';
 import { daysAgo } from '../../support/engine/values.ts';
@@ -104,6 +104,7 @@ describe('the outbox-relay function', () => {
   });
 
   it('wakes itself when a retry comes due', async () => {
+    steadyClock();
     const { destinations } = broker(() => ({ kind: 'failed', reason: 'not now' }));
     await add(1);
     await relayFor(lambdaEngine)({ settings, destinations })(wake(3), context());
@@ -114,25 +115,33 @@ describe('the outbox-relay function', () => {
   it('polls until its time is up in continuous mode, and so needs no wake', async () => {
     const { sent, destinations } = broker();
     const continuous = { ...settings, relay: { ...settings.relay, mode: 'continuous' as const } };
-    const handler = relayFor(lambdaEngine)({ settings: continuous, destinations, relay: { pollMs: 50 } });
+    let surveys = 0;
+    const connect: typeof lambdaEngine.connect = (given, pool) => {
+      const connections = lambdaEngine.connect(given, pool);
+      const survey = connections.outbox.survey.bind(connections.outbox);
+      connections.outbox.survey = (request) => survey(request).finally(() => surveys++);
+      return connections;
+    };
+    const handler = relayFor({ ...lambdaEngine, connect })({
+      settings: continuous,
+      destinations,
+      relay: { pollMs: 50 },
+    });
     const skip = stopClock();
     const running = handler({}, context());
-    const sentAfterPoll = () => {
-      skip(50);
-      return sent.length;
-    };
-    for (const total of [1, 2]) {
-      await add(1);
-      await until(sentAfterPoll, (count) => count === total);
-      await until(
-        () => db.count('outbox', { state: 2 }),
-        (count) => count === total,
-      );
-    }
+    const pollUntil = (holds: () => unknown) =>
+      until(() => {
+        skip(50);
+        return holds();
+      }, Boolean);
+    await pollUntil(() => surveys >= 2);
+    await add(2);
+    await pollUntil(async () => (await db.count('outbox', { state: 2 })) === 2);
     // The function keeps back its last two seconds. `skip` would also time out a statement that is under way.
     vi.setSystemTime(Date.now() + LONG_MS - 2_000);
     skip(50);
-    expect(await running).toMatchObject({ settled: 2 });
+    await running;
+    expect(sent).toHaveLength(2);
   });
 
   it('says which migration is missing, and works once it has been run', async () => {
@@ -176,6 +185,7 @@ describe('the maintain function', () => {
   });
 
   it('wakes the relay or the handlers after a change, but not after a read or a dry run', async () => {
+    steadyClock();
     const inbox = await sqs.createQueue(`inbox-${Math.random().toString(36).slice(2)}`);
     const handler = maintainFor(adminEngine)({
       settings: { ...settings, inboxWakeQueueUrls: { 'order.placed': inbox.url } },

@@ -4,7 +4,7 @@ import { Unavailable } from '../../../../shared/core/errors.ts';
 import { noticeMs } from '../../../../shared/inbox/attempt/slots.ts';
 import { handleDue } from '../../../../shared/inbox/worker/handle-due.ts';
 import { POLL_MS } from '../../../../shared/inbox/worker/supply.ts';
-import { stopClock } from '../../../support/clock.ts';
+import { steadyClock, stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { handlingOn } from '../../../support/engine/handling.ts';
 import { claimRequest, inboxRow } from '../../../support/inbox-rows.ts';
@@ -64,6 +64,7 @@ test('a message that arrives while another hangs does not wait for it', async ()
 });
 
 test('an outage is stored, and ends, while another message of its claim hangs', async () => {
+  steadyClock();
   await ingest(['slow', 'calls']);
   let down = true;
   const run = besideSlow((message, tools) =>
@@ -141,6 +142,7 @@ test('a message that the end of the invocation interrupts is not started again i
 });
 
 test('a probe that fails keeps its type unavailable, also if an older message has just failed', async () => {
+  steadyClock();
   await ingest(['older']);
   const [started, probed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const stop = new AbortController();

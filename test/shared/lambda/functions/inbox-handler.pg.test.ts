@@ -3,11 +3,13 @@ import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { closeConnections, createIngest, inboxHandler } from '../../../../shared/lambda/postgres/index.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
+import { steadyClock } from '../../../support/clock.ts';
 import { createMigratedDatabase } from '../../../support/migrated.ts';
 
 const { pool, url, drop } = await createMigratedDatabase();
 const settings = readSettings({ RELAYBOX_DATABASE_URL: url, RELAYBOX_INBOX_SOURCE: 'orders-service' });
 await pool.query('CREATE TABLE effects (id serial PRIMARY KEY, what text)');
+beforeEach(steadyClock);
 beforeEach(() => pool.query('TRUNCATE effects, inbox_messages, inbox_keys, outbox_messages'));
 afterEach(closeConnections);
 afterAll(() => drop());

@@ -12,7 +12,7 @@ import { toRecord } from '../../../../shared/host/records.ts';
 import { sqsConsumerFor } from '../../../../shared/lambda/functions/sqs-consumer.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
-import { hang, stopClock } from '../../../support/clock.ts';
+import { hang, steadyClock, stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
 import { LONG_MS } from '../../../support/patience.ts';
@@ -269,17 +269,13 @@ describe('if the delay cannot be set', () => {
     '%s: the function still responds, and the message returns after the visibility timeout',
     async (_, fault) => {
       watch(fault);
-      const skip = stopClock();
+      steadyClock();
       const queue = await sqs.createQueue(names(), { visibilitySeconds: 1 });
       await send(queue, 'a');
       const Records = await receive(queue);
-      // The SQS client waits before it repeats a call.
-      const ticking = setInterval(skip, 20, 10);
-      const response = consumerOf({ a: 60 })({ Records }, context()).finally(() => clearInterval(ticking));
-      expect(await response).toEqual(answer(...Records));
+      expect(await consumerOf({ a: 60 })({ Records }, context())).toEqual(answer(...Records));
       expect(changes.length).toBeGreaterThan(0);
       expect(log.join('')).toMatch(/Could not apply RetryAfter/);
-      skip(1_000);
       expect(await seen(queue, 1)).toEqual(['a']);
     },
   );

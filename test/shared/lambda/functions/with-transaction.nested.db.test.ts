@@ -40,6 +40,11 @@ const write = (effect: string, options: WithTransactionOptions = join) =>
 const outer = (work: () => Promise<unknown>) => withTransaction(work, { settings });
 const thenFail = (work: () => Promise<unknown>) => () => work().then(() => Promise.reject(failure));
 
+// A wake and a rollback have short time limits.
+let skip: (ms: number) => void;
+beforeEach(() => {
+  skip = stopClock();
+});
 beforeEach(async () => {
   vi.mocked(warnOnce).mockClear();
   await db.clear();
@@ -213,8 +218,6 @@ it('does not join a transaction of another engine', async () => {
 });
 
 it("applies each call's options to its own adds, and wakes once after the commit", async () => {
-  // A call waits only briefly for its wake.
-  stopClock();
   const schema = z.object({ cents: z.number() });
   const messages = defineMessages({ paid: { destination: 'payments', schema } });
   const woken: number[] = [];
@@ -240,7 +243,6 @@ it("applies each call's options to its own adds, and wakes once after the commit
 
 it('refuses to join, and commits nothing, in work that its time limit has cut off', async () => {
   await write('warm');
-  const skip = stopClock();
   const done = withTransaction(
     async () => {
       await write('early');

@@ -8,6 +8,7 @@ import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { watchOf } from '../../../../../shared/engines/postgres/driver/connection.ts';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import { execute } from '../../../../../shared/engines/postgres/driver/execute.ts';
+import { stopClock } from '../../../../support/clock.ts';
 import { createDatabase } from '../../../../support/database.ts';
 import { LONG_MS } from '../../../../support/patience.ts';
 
@@ -81,6 +82,7 @@ test.each(Object.entries(ways))('a session that %s aborts is not used again', as
 });
 
 test.each(Object.entries(ways))('a session that is sound after an error in %s is kept', async (_, fail) => {
+  stopClock();
   const { database, pass } = await holdingProxy();
   const before = await database.query(PID);
   const next = fail(database, 'SELECT 1/0').then(() => database.query(PID));
@@ -95,6 +97,7 @@ test('a session whose state never arrives is closed, and the caller gets the err
 });
 
 test('a failed text that ended the transaction is noticed before the commit', async () => {
+  stopClock();
   const { database, pass } = await holdingProxy();
   const transaction = await database.begin({ idleMs: 60_000, lockMs: 60_000, statementMs: 60_000 });
   const commit = watchOf(transaction.tx)

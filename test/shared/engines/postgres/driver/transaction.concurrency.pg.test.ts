@@ -13,6 +13,7 @@ import {
   sqsConsumer,
 } from '../../../../../shared/lambda/postgres/index.ts';
 import { readSettings } from '../../../../../shared/lambda/settings/environment.ts';
+import { steadyClock } from '../../../../support/clock.ts';
 import { urlAs } from '../../../../support/database.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
 
@@ -20,6 +21,7 @@ const { pool, url, drop } = await createMigratedDatabase();
 const role = `limited_${randomUUID().slice(0, 8)}`;
 await pool.query(`CREATE ROLE ${role} LOGIN PASSWORD 'p';
   GRANT ALL ON ALL TABLES IN SCHEMA public TO ${role}; GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO ${role}`);
+beforeEach(steadyClock);
 beforeEach(() => pool.query('TRUNCATE inbox_messages, inbox_keys, inbox_receipts, outbox_messages'));
 afterEach(closeConnections);
 afterAll(async () => {

@@ -3,6 +3,7 @@ import { startHandlers } from '../../../../../shared/host/start.ts';
 import { inboxHandlerFor } from '../../../../../shared/lambda/functions/inbox-handler.ts';
 import { closeConnections } from '../../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../../shared/lambda/settings/environment.ts';
+import { stopClock } from '../../../../support/clock.ts';
 import { engine } from '../../../../support/engine/engine.ts';
 import { lambdaEngine } from '../../../../support/engine/lambda.ts';
 import { claimRequest, inboxRow } from '../../../../support/inbox-rows.ts';
@@ -127,6 +128,8 @@ test.each([
       ),
   ],
 ])('it waits uncharged for the running messages of another handler%s', async (_, arrange) => {
+  // A poll that began before the suspect was seen could still claim `later`.
+  stopClock();
   const events: string[] = [];
   await leasedAgain('a', 'suspect');
   const busy = await busyHost(events);
