@@ -16,7 +16,7 @@ import { freePort } from '../../../shared/testing/postgres.ts';
 import { stopClock } from '../../support/clock.ts';
 import { engine } from '../../support/engine/engine.ts';
 import { allowIdleKeyLocks } from '../../support/engine/idle-limits.ts';
-import { lambdaEngine } from '../../support/engine/lambda.ts';
+import { lambdaEngine, reachableEngine } from '../../support/engine/lambda.ts';
 import { receivingFunctions, recordOf } from '../../support/engine/receiving.ts';
 import { daysAgo } from '../../support/engine/values.ts';
 import { inboxRow } from '../../support/inbox-rows.ts';
@@ -40,7 +40,7 @@ const renewals = new EventEmitter();
 const watchedEngine: typeof lambdaEngine = {
   ...lambdaEngine,
   connect(settings, pool) {
-    const connections = lambdaEngine.connect(settings, pool);
+    const connections = reachableEngine.connect(settings, pool);
     const { inbox } = connections;
     const renew: typeof inbox.renew = (messages, ms) =>
       inbox.renew(messages, ms).finally(() => setImmediate(() => renewals.emit('end')));

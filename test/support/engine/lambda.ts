@@ -31,6 +31,17 @@ export const lambdaEngine: Engine<TestTx> = {
   ...layer.functions,
   connect: (settings, pool) => layer.functions.connect(settings, { ...patient, ...pool }),
 };
+/**
+ * For tests whose database stays up. After a handler has thrown, a store gives the database 5 s to answer, by a timer
+ * that `stopClock` does not stop. This one does not ask.
+ */
+export const reachableEngine: Engine<TestTx> = {
+  ...lambdaEngine,
+  connect(settings, pool) {
+    const connections = lambdaEngine.connect(settings, pool);
+    return { ...connections, inbox: { ...connections.inbox, reachable: async () => true } };
+  },
+};
 /** The engine as `maintainFor` and `migrateFor` take it. */
 export const adminEngine: AdminEngine = {
   ...layer.admin,

@@ -13,6 +13,8 @@ import { until } from '../../../support/until.ts';
 const db = await engine.createDatabase();
 afterAll(() => db.drop());
 beforeEach(() => db.clear());
+// The real check gives up after 5 s of real time.
+db.inbox.reachable = async () => true;
 
 const { bind, handlerOf, write } = handlingOn(db);
 const ingest = (names: readonly string[], messageType = 'a') =>

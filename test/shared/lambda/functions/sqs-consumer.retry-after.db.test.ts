@@ -14,7 +14,7 @@ import { closeConnections } from '../../../../shared/lambda/runtime/connections.
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
 import { hang, steadyClock, stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
-import { lambdaEngine } from '../../../support/engine/lambda.ts';
+import { reachableEngine } from '../../../support/engine/lambda.ts';
 import { LONG_MS } from '../../../support/patience.ts';
 import { until } from '../../../support/until.ts';
 
@@ -134,7 +134,7 @@ const context = (ms = LONG_MS) => {
 
 /** A consumer that throws `RetryAfter` with the seconds given for each id. */
 const consumerOf = (seconds: Readonly<Record<string, number>>) =>
-  sqsConsumerFor(lambdaEngine)({ consumer: 'emails', settings: settings() }, async ({ id }, { tx }) => {
+  sqsConsumerFor(reachableEngine)({ consumer: 'emails', settings: settings() }, async ({ id }, { tx }) => {
     await db.effects.write(tx, id);
     const wait = seconds[id];
     if (wait !== undefined) throw new RetryAfter(wait);
@@ -179,7 +179,7 @@ describe('RetryAfter in an sqsConsumer chooses when the message comes again', ()
     await send(queue, 'slow');
     const skip = stopClock();
     const thrown = Promise.withResolvers<void>();
-    const handler = sqsConsumerFor(lambdaEngine)(
+    const handler = sqsConsumerFor(reachableEngine)(
       { consumer: 'emails', settings: settings(), parallelism: 2 },
       async ({ id }) => {
         if (id === 'slow') {
@@ -209,7 +209,7 @@ describe('RetryAfter in an sqsConsumer chooses when the message comes again', ()
     expect(changes.map(({ Entries }) => Entries.length).sort()).toEqual([10, 2]);
     expect(changes[0]?.QueueUrl).toBe(`${gate.url}/000000000000/${queue.name}`);
     changes.length = 0;
-    const failing = sqsConsumerFor(lambdaEngine)({ consumer: 'other', settings: settings() }, () => {
+    const failing = sqsConsumerFor(reachableEngine)({ consumer: 'other', settings: settings() }, () => {
       throw new Error('no');
     });
     expect(await failing({ Records: Records.slice(0, 1) }, context())).toEqual(
@@ -286,7 +286,7 @@ describe('if the delay cannot be set', () => {
     await send(queue, 'a');
     const Records = await receive(queue);
     const skip = stopClock();
-    const handler = sqsConsumerFor(lambdaEngine)({ consumer: 'emails', settings: settings() }, () => {
+    const handler = sqsConsumerFor(reachableEngine)({ consumer: 'emails', settings: settings() }, () => {
       // Leave less time than the SQS client's own timeout.
       vi.setSystemTime(Date.now() + LONG_MS - 4_000);
       throw new RetryAfter(60);

@@ -16,7 +16,7 @@ import { readSettings } from '../../../../shared/lambda/settings/environment.ts'
 import { lambdaContext, sqsEvent } from '../../../../shared/testing/events.ts';
 import { stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
-import { lambdaEngine } from '../../../support/engine/lambda.ts';
+import { reachableEngine } from '../../../support/engine/lambda.ts';
 import { inboxRow } from '../../../support/inbox-rows.ts';
 import { LONG_MS } from '../../../support/patience.ts';
 import { until } from '../../../support/until.ts';
@@ -30,7 +30,7 @@ Object.assign(process.env, { POWERTOOLS_LOG_LEVEL: 'SILENT', POWERTOOLS_METRICS_
 const db = await engine.createDatabase();
 const settingsOf = (url: string) => readSettings({ RELAYBOX_DATABASE_URL: url });
 const settings = settingsOf(db.url);
-const withTransaction = withTransactionFor(lambdaEngine);
+const withTransaction = withTransactionFor(reachableEngine);
 const join = { settings: settingsOf(db.url), nested: 'join' } as const;
 const message = { destination: 'orders', messageType: 'order.placed', payload: { orderId: '1' } };
 const failure = new Error('no stock');
@@ -62,17 +62,17 @@ async function handle(handler: (event: unknown) => Promise<unknown>) {
 
 const surroundings: Readonly<Record<string, (work: () => Promise<unknown>) => Promise<unknown>>> = {
   withTransaction: (work) => outer(work).catch(() => undefined),
-  inboxHandler: (work) => handle(inboxHandlerFor(lambdaEngine)(type, async () => void (await work()))),
+  inboxHandler: (work) => handle(inboxHandlerFor(reachableEngine)(type, async () => void (await work()))),
   inboxBatchHandler: (work) =>
-    handle(inboxBatchHandlerFor(lambdaEngine)(type, async () => void (await work()))),
+    handle(inboxBatchHandlerFor(reachableEngine)(type, async () => void (await work()))),
   onFailed: (work) =>
     handle(
-      inboxHandlerFor(lambdaEngine)({ ...type, onFailed: async () => void (await work()) }, () => {
+      inboxHandlerFor(reachableEngine)({ ...type, onFailed: async () => void (await work()) }, () => {
         throw new Rejected('no');
       }),
     ),
   sqsConsumer: (work) =>
-    sqsConsumerFor(lambdaEngine)({ settings }, async () => void (await work()))(
+    sqsConsumerFor(reachableEngine)({ settings }, async () => void (await work()))(
       sqsEvent({ messageType: 'cause', payload: 1 }),
     ),
 };
@@ -207,7 +207,7 @@ it('joins the innermost transaction on its own database', async () => {
 });
 
 it('does not join a transaction of another engine', async () => {
-  const other = withTransactionFor({ ...lambdaEngine, name: 'other' });
+  const other = withTransactionFor({ ...reachableEngine, name: 'other' });
   await expect(
     other(
       thenFail(() => write('a')),
@@ -283,7 +283,7 @@ it("warns that 'join' is deprecated, and names what stays unsafe", async () => {
 
 it('is not nested behind transactional()', async () => {
   const handler = middy()
-    .use(transactionalFor(lambdaEngine)({ settings }))
+    .use(transactionalFor(reachableEngine)({ settings }))
     .handler(thenFail(() => write('a')));
   await expect(handler({}, lambdaContext())).rejects.toBe(failure);
   expect(await db.effects.all()).toEqual(['a']);
