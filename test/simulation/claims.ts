@@ -102,7 +102,7 @@ class Server extends MemoryInboxStore {
       const ours = keys.some(({ lockToken }) => lockToken === lease?.lockToken);
       return ours && row.messageType === query.messageType && (nextAt ?? 0) <= now();
     });
-    return choose(heads, query).map((head) => {
+    return choose(heads.sort(inTurn(query)), query).map((head) => {
       const lease = keyLeases.get(head.row.partitionKey) as Lease;
       keyLeases.delete(head.row.partitionKey);
       return this.#lease(head, query, lease);
@@ -165,7 +165,10 @@ class Server extends MemoryInboxStore {
   }
 
   /** A row that has never failed is *ready*, and is found by its sequence. The others are found by their due time. */
-  #due(query: InboxLane & Pick<ClaimQuery, 'limit' | 'probing' | 'from'>, keyed: boolean): InboxRecord[] {
+  #due(
+    query: InboxLane & Pick<ClaimQuery, 'limit' | 'probing' | 'from' | 'readyFirst'>,
+    keyed: boolean,
+  ): InboxRecord[] {
     const { limit, probing, from, messageType } = query;
     if (this.#held(query) || (!probing && this.tables.outages.has(laneName(query)))) return [];
     const free = this.#heads(keyed).filter(
@@ -179,7 +182,7 @@ class Server extends MemoryInboxStore {
     const waited = free
       .filter(({ nextAt }) => nextAt !== null && nextAt <= now() && !(probing && from !== undefined))
       .sort((a, b) => Number(a.nextAt) - Number(b.nextAt));
-    return [...ready.slice(0, limit), ...waited.slice(0, limit)].sort((a, b) => a.sequence - b.sequence);
+    return [...ready.slice(0, limit), ...waited.slice(0, limit)].sort(inTurn(query));
   }
 
   #keyLease(partitionKey: string | null): Lease | undefined {
@@ -253,6 +256,7 @@ class Server extends MemoryInboxStore {
       was_unavailable: String(record.wasUnavailable),
       throttles: record.throttles,
       waits: record.waits,
+      waited: record.nextAt !== null,
       bytes: row.payload.length,
       alone,
       exhausted,
@@ -264,10 +268,16 @@ function lostLease({ state, lostLeases }: InboxRecord): boolean {
   return state === State.Processing || lostLeases > 0;
 }
 
+function inTurn({ readyFirst }: Pick<ClaimQuery, 'readyFirst'>) {
+  const dueAt = ({ nextAt }: InboxRecord) => (readyFirst ? (nextAt ?? -1) : 0);
+  return (a: InboxRecord, b: InboxRecord) => dueAt(a) - dueAt(b) || a.sequence - b.sequence;
+}
+
 /** The first row that must run alone, or else as many as the limit allows. */
 function choose(due: readonly InboxRecord[], { joining, limit }: ClaimQuery): InboxRecord[] {
   const alone = joining ? undefined : due.find(lostLease);
-  return alone ? [alone] : due.filter((record) => !lostLease(record)).slice(0, limit);
+  const chosen = alone ? [alone] : due.filter((record) => !lostLease(record)).slice(0, limit);
+  return chosen.sort((a, b) => a.sequence - b.sequence);
 }
 
 function newLease({ leaseMs }: ClaimQuery): Lease {

@@ -8,7 +8,7 @@ import type { InboxDatabase } from '../driver/database.ts';
 import { besides, reserving, taking, writing } from '../hints.ts';
 import { literal, type Names } from '../names.ts';
 import { atomically, free, idText, iso, now, oneMore } from '../sql.ts';
-import { dueValues, findDue, newLease } from './due.ts';
+import { dueValues, findDue, inTurn, newLease } from './due.ts';
 import { distinctKeys, frontOf, headOf, lockKeys } from './keys.ts';
 import { lane } from './lanes.ts';
 import { ofLastAttempt, withAttempt } from './settle.ts';
@@ -19,9 +19,10 @@ export async function claimUnkeyed(
   names: Names,
   query: ClaimQuery,
 ): Promise<readonly DriverRow[]> {
-  const columns = 'i.[Id], i.[Sequence], DATALENGTH(i.[Payload]) AS [Size], i.[State], i.[LostLeases]';
+  const columns =
+    'i.[Id], i.[Sequence], i.[NextAttemptAtUtc], DATALENGTH(i.[Payload]) AS [Size], i.[State], i.[LostLeases]';
   const due = findDue(names, query, 'i', columns, claimable('i', '@p8'));
-  const text = claimFrom(names, due, newLease, { maxBytes: '@p6', maxRetries: '@p7', joining: '@p8' });
+  const text = claimFrom(names, query, due, newLease, { maxBytes: '@p6', maxRetries: '@p7', joining: '@p8' });
   const values = [...dueValues(query), query.maxBytes, query.maxRetries ?? null, query.joining];
   return inOrder((await database.query(text, values)).rows);
 }
@@ -38,14 +39,18 @@ export async function claimHeads(
 ): Promise<readonly DriverRow[]> {
   const { consumer, messageType, limit, maxBytes, maxRetries = null, joining } = query;
   const due = `
-      SELECT h.[Id], h.[Sequence], DATALENGTH(m.[Payload]) AS [Size], m.[State], m.[LostLeases], k.[LockToken] AS [Token], k.[LockedUntilUtc] AS [LeasedUntil]
+      SELECT h.[Id], h.[Sequence], h.[NextAttemptAtUtc], DATALENGTH(m.[Payload]) AS [Size], m.[State], m.[LostLeases], k.[LockToken] AS [Token], k.[LockedUntilUtc] AS [LeasedUntil]
       FROM OPENJSON(@p3) WITH ([key] CHAR(64), [token] UNIQUEIDENTIFIER) AS g
       INNER LOOP JOIN ${names.keys} AS k ${writing} ON k.[KeyDigest] = ${digestFrom('g.[key]')} AND k.[LockToken] = g.[token]
       CROSS APPLY (${headOf(names, 'k.[KeyDigest]')}) AS h
       INNER LOOP JOIN ${names.inbox} AS m ${taking} ON m.[Id] = h.[Id]
       WHERE k.[LockedUntilUtc] > ${now} AND h.[LaneDigest] = ${lane}
         AND (h.[NextAttemptAtUtc] IS NULL OR h.[NextAttemptAtUtc] <= ${now}) AND ${besides(claimable('m', '@p6'))}`;
-  const text = claimFrom(names, due, keysLease, { maxBytes: '@p4', maxRetries: '@p5', joining: '@p6' });
+  const text = claimFrom(names, query, due, keysLease, {
+    maxBytes: '@p4',
+    maxRetries: '@p5',
+    joining: '@p6',
+  });
   const values = [
     digestOf(consumer, messageType),
     limit,
@@ -110,17 +115,19 @@ function claimable(row: string, joining: string): string {
  */
 function claimFrom(
   names: Names,
+  query: ClaimQuery,
   due: string,
   lease: string,
   { maxBytes, maxRetries, joining }: Record<'maxBytes' | 'maxRetries' | 'joining', string>,
 ): string {
   const lostLease = 'CASE WHEN f.[State] = 1 OR f.[LostLeases] > 0 THEN 1 ELSE 0 END';
+  const order = `${inTurn(query, 'f.[Sequence]')}, f.[Id]`;
   return `${countAttempt(lease, maxRetries)}
 FROM (
   SELECT p.* FROM (
     SELECT f.*, MAX(${lostLease}) OVER () AS [Alone],
-      ROW_NUMBER() OVER (ORDER BY ${lostLease} DESC, f.[Sequence], f.[Id]) AS [Place],
-      SUM(f.[Size]) OVER (ORDER BY f.[Sequence], f.[Id] ROWS UNBOUNDED PRECEDING) AS [SizeSoFar]
+      ROW_NUMBER() OVER (ORDER BY ${lostLease} DESC, ${order}) AS [Place],
+      SUM(f.[Size]) OVER (ORDER BY ${order} ROWS UNBOUNDED PRECEDING) AS [SizeSoFar]
     FROM (${due}) AS f
   ) AS p WHERE (p.[Place] = 1 AND ${joining} = 0) OR (p.[Alone] = 0 AND p.[Place] <= @p2 AND p.[SizeSoFar] <= ${maxBytes})
 ) AS c
@@ -154,7 +161,7 @@ const claimedColumns = `${idText('inserted.[Id]')} AS [id], ${idText('inserted.[
   inserted.[Replays] AS [replays], inserted.[FinalAttempt] AS [final_attempt], inserted.[LastError] AS [last_error],
   CASE WHEN ISJSON(inserted.[Attempts]) = 1 THEN JSON_VALUE(inserted.[Attempts], '$[0].unavailable') END AS [was_unavailable],
   CASE WHEN ISJSON(inserted.[Attempts]) = 1 THEN JSON_VALUE(inserted.[Attempts], '$[0].throttles') END AS [throttles],
-  ${ofLastAttempt('inserted', 'waits')} AS [waits],
+  ${ofLastAttempt('inserted', 'waits')} AS [waits], CASE WHEN inserted.[NextAttemptAtUtc] IS NULL THEN 0 ELSE 1 END AS [waited],
   CONVERT(NVARCHAR(20), inserted.[Sequence]) AS [sequence], ${iso('inserted.[CreatedAtUtc]')} AS [created_at]`;
 
 /** OUTPUT returns rows in no particular order. */

@@ -37,5 +37,10 @@ export function findDue(
     UNION ALL${front(waiting, `${next} <= ${now}${query.probing ? ' AND @p5 IS NULL' : ''}`, next)}`;
 }
 
+/** The order in which a claim chooses from the candidates `f`. A ready one has no due time, and nulls sort first. */
+export function inTurn({ readyFirst }: ClaimQuery, sequence: string): string {
+  return readyFirst ? `f.[NextAttemptAtUtc], ${sequence}` : sequence;
+}
+
 /** Starts a lease on a message or a key. */
 export const newLease = `[LockToken] = NEWID(), [LockedUntilUtc] = ${later('@p3')}`;
