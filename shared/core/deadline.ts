@@ -15,19 +15,26 @@ export function since(then: Instant): number {
 
 /** A deadline that errs on the early side. */
 export class Deadline {
+  /** It moves with the clock. So it limits each thing from that thing's start, and never passes. */
+  readonly slides: boolean;
   readonly #start = instant();
   readonly #ms: number;
 
-  private constructor(ms: number) {
+  private constructor(ms: number, slides = false) {
     this.#ms = ms;
+    this.slides = slides;
   }
 
   static in(ms: number): Deadline {
     return new Deadline(ms);
   }
 
+  static sliding(ms: number): Deadline {
+    return new Deadline(ms, true);
+  }
+
   /** Milliseconds left; negative once it has passed. */
   remainingMs(): number {
-    return this.#ms - since(this.#start);
+    return this.slides ? this.#ms : this.#ms - since(this.#start);
   }
 }

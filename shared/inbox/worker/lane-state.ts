@@ -1,5 +1,6 @@
 import type { ClaimResult } from '../store/store.ts';
 import type { Durations } from './durations.ts';
+import type { ClaimTime } from './job-time.ts';
 import type { Allowance } from './limits/allowance.ts';
 import type { Throttle } from './limits/throttle.ts';
 import type { OutageWatch } from './outage.ts';
@@ -20,8 +21,7 @@ export interface LaneState {
 
 /** A claim's messages, with their lease. */
 export interface Leased extends ClaimResult {
-  /** How much longer they may be worked on. */
-  leftMs(): number;
+  readonly time: ClaimTime;
   /** The value of `OutageWatch.outages` at the claim. If that has changed, an outage has begun since. */
   readonly outages: number;
   /** Set if their leases are renewed. */

@@ -6,8 +6,10 @@ import { harnessOf } from './harness.ts';
 
 /** The telemetry of one invocation. */
 export interface InvocationTelemetry extends Telemetry {
-  /** Writes the counts as EMF. Call it once, however the invocation ends. */
+  /** Writes the counts so far as EMF. Call it however the invocation ends. */
   flush(): void;
+  /** Logs as a new invocation would: under this identity, and with a new draw of debug sampling. */
+  logAs(identity: InvocationIdentity): void;
 }
 
 /** The parts of Lambda's context that go into every log line. */
@@ -44,7 +46,7 @@ let powertools: { readonly logger: PowertoolsLogger; readonly metrics: Metrics }
  */
 export function lambdaTelemetry(identity: InvocationIdentity = {}): InvocationTelemetry {
   const harness = harnessOf(identity);
-  if (harness) return { ...harness.telemetry, flush() {} };
+  if (harness) return { ...harness.telemetry, flush() {}, logAs() {} };
   powertools ??= {
     logger: new PowertoolsLogger(),
     metrics: new Metrics({ namespace: process.env['POWERTOOLS_METRICS_NAMESPACE'] || 'Relaybox' }),
@@ -53,7 +55,7 @@ export function lambdaTelemetry(identity: InvocationIdentity = {}): InvocationTe
   const essential = process.env['RELAYBOX_MONITORING']?.trim() === 'essential';
   const lanes = new Map<string | undefined, Map<MetricName, number[]>>();
   return {
-    logger: loggerOf(powertools.logger, identity),
+    ...logging(powertools.logger, identity),
     count(metric, value, given) {
       if (!Number.isFinite(value) || (essential && !essentialMetrics.has(metric))) return;
       const lane = essential ? undefined : given;
@@ -112,23 +114,31 @@ function unitOf(metric: MetricName): (typeof MetricUnit)[keyof typeof MetricUnit
 }
 
 /** A child logger is costly, and most transactions log nothing. So it is created for the first line. */
-function loggerOf(parent: PowertoolsLogger, { functionName, awsRequestId }: InvocationIdentity): Logger {
+function logging(
+  parent: PowertoolsLogger,
+  first: InvocationIdentity,
+): Pick<InvocationTelemetry, 'logger' | 'logAs'> {
+  let persistentKeys: Record<string, string>;
   let created: PowertoolsLogger | undefined;
   function child(): PowertoolsLogger {
-    created ??= parent.createChild({
-      persistentKeys: {
-        ...(functionName && { function_name: functionName }),
-        ...(awsRequestId && { function_request_id: awsRequestId }),
-      },
-    });
+    created ??= parent.createChild({ persistentKeys });
     return created;
   }
-  // A child that is drawn for debug sampling writes a line of its own.
-  if (Number(process.env['POWERTOOLS_LOGGER_SAMPLE_RATE']) > 0) child();
-  return {
+  function logAs({ functionName, awsRequestId }: InvocationIdentity): void {
+    persistentKeys = {
+      ...(functionName && { function_name: functionName }),
+      ...(awsRequestId && { function_request_id: awsRequestId }),
+    };
+    created = undefined;
+    // A child that is drawn for debug sampling writes a line of its own.
+    if (Number(process.env['POWERTOOLS_LOGGER_SAMPLE_RATE']) > 0) child();
+  }
+  logAs(first);
+  const logger: Logger = {
     debug: (message, fields = {}) => child().debug(message, fields),
     info: (message, fields = {}) => child().info(message, fields),
     warn: (message, fields = {}) => child().warn(message, fields),
     error: (message, fields = {}) => child().error(message, fields),
   };
+  return { logger, logAs };
 }

@@ -1,0 +1,126 @@
+/**
+ * How much time a job gets, and whether it may start.
+ *
+ * A job gets what is left of its run and of its lease. It starts only with time to spare, the *reserve*. That is what
+ * its type's slowest recent job took, and more if the jobs are uneven, up to half the timeout. With
+ * `onLeaseLost: 'fail'`, the reserve is at least a quarter of the timeout, or 30 s if that is less.
+ *
+ * The exceptions:
+ *
+ * - A job always starts if a new run would offer hardly more. For the same reason, a short timeout has less reserve.
+ * - If no run follows at once, the time that this one leaves is lost. So it learns no reserve.
+ * - The halves of a failed batch need no reserve, because they use the one that was kept for the batch.
+ * - A run without an end needs none either. Each job gets the whole timeout, or goes back if its lease is too short.
+ *
+ * With or without a reserve, a job needs as much time as the slowest success of the latest run took.
+ */
+import { Deadline } from '../../core/deadline.ts';
+import { fits, isFullTime, noticeMs } from '../attempt/slots.ts';
+import type { Durations } from './durations.ts';
+import type { HandleSettings } from './options.ts';
+import type { Run } from './run.ts';
+
+/** The next record may be this many times further above the peak than the peak is above a typical job. */
+const HEADROOM = 4;
+const AT_MOST_ONCE_MS = 30_000;
+/** No reserve takes this part of a timeout, so that a run has time to start jobs after its margins. */
+const UNRESERVED_MS = 4_000;
+/** A job that has this share of the time of its claim's first job counts as having all of it. */
+const WHOLE = 0.99;
+
+type Timing = Pick<
+  HandleSettings<unknown, unknown>,
+  'deadline' | 'marginMs' | 'leaseMs' | 'keepLeased' | 'onLeaseLost' | 'followed'
+>;
+
+/** The time of one claim's jobs. */
+export interface ClaimTime {
+  /** The limit of a job that starts now. */
+  leftMs(): number;
+  /** True if a new run would offer hardly more. Only then does a timeout use up an attempt. */
+  isFull(): boolean;
+  /** @param halved the job is part of a batch that has failed */
+  mayStart(halved: boolean): boolean;
+}
+
+/** Applies these rules to one type during one run. */
+export class JobTime {
+  readonly #timing: Timing;
+  readonly #durations: Durations;
+  readonly #run: Pick<Run, 'fullMs'>;
+  readonly #timeoutMs: number;
+
+  constructor(timing: Timing, durations: Durations, run: Pick<Run, 'fullMs'>) {
+    this.#timing = timing;
+    this.#durations = durations;
+    this.#run = run;
+    this.#timeoutMs = timing.deadline.remainingMs();
+  }
+
+  /** True if a message that is claimed now would have the time to start. */
+  get allowsClaim(): boolean {
+    return this.#fitsRun() && this.#hasReserve(this.leftMs());
+  }
+
+  /** True if only the reserve keeps the type from a claim, and the next run would follow at once. */
+  get prefersNextRun(): boolean {
+    return this.#timing.followed && this.#fitsRun() && !this.#hasReserve(this.leftMs());
+  }
+
+  /**
+   * When the jobs of a claim must have ended. Call it before the claim is sent, so that this passes before the
+   * database's lease does. Even under a renewed lease, a job waits for a slot no longer than one timeout.
+   */
+  newLease(): Deadline {
+    const { keepLeased, leaseMs, marginMs } = this.#timing;
+    return Deadline.in(Math.min(2 * this.#timeoutMs, keepLeased ? Infinity : leaseMs) - marginMs);
+  }
+
+  /** The limit of a job that starts now. */
+  leftMs(lease?: Deadline): number {
+    const { deadline, marginMs } = this.#timing;
+    return Math.min(deadline.remainingMs() - marginMs, lease?.remainingMs() ?? Infinity);
+  }
+
+  /** For about how long jobs may still start under this lease. */
+  startWithinMs(lease: Deadline): number {
+    if (this.#timing.deadline.slides) return lease.remainingMs() - this.leftMs();
+    return this.leftMs(lease) - this.#reserveMs();
+  }
+
+  /** Call it when the claim has returned. */
+  ofClaim(lease: Deadline): ClaimTime {
+    const firstMs = this.leftMs(lease);
+    return {
+      leftMs: () => this.leftMs(lease),
+      isFull: () => isFullTime(this.leftMs(lease), this.#run.fullMs),
+      mayStart: (halved) => {
+        const leftMs = this.leftMs(lease);
+        if (!fits(leftMs, this.#run.fullMs, this.#durations.slowestMs ?? 0)) return false;
+        if (halved) return true;
+        return this.#timing.deadline.slides ? leftMs >= firstMs * WHOLE : this.#hasReserve(leftMs);
+      },
+    };
+  }
+
+  #fitsRun(): boolean {
+    // With `onLeaseLost: 'fail'`, a message that runs out of time becomes Failed. So until we know how long the
+    // handler takes, a message starts only if nearly all of the invocation's time is left.
+    const unknownMs = this.#timing.onLeaseLost === 'fail' ? Infinity : 0;
+    return fits(this.leftMs(), this.#run.fullMs, this.#durations.slowestMs ?? unknownMs);
+  }
+
+  /** The reserve must end before the job's signal is aborted. */
+  #hasReserve(leftMs: number): boolean {
+    return isFullTime(leftMs, this.#run.fullMs) || leftMs - noticeMs(leftMs) >= this.#reserveMs();
+  }
+
+  #reserveMs(): number {
+    const { followed, onLeaseLost } = this.#timing;
+    const { peakMs, typicalMs } = this.#durations;
+    const learnedMs = followed ? peakMs + HEADROOM * (peakMs - typicalMs) : 0;
+    const leastMs = onLeaseLost === 'fail' ? Math.min(this.#timeoutMs / 4, AT_MOST_ONCE_MS) : 0;
+    const mostMs = Math.min(this.#timeoutMs / 2, Math.max(0, this.#timeoutMs - UNRESERVED_MS));
+    return Math.min(Math.max(learnedMs, leastMs), mostMs);
+  }
+}

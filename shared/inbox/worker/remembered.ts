@@ -1,0 +1,14 @@
+import type { Deadline } from '../../core/deadline.ts';
+
+/** What a function remembers about a type from one run to the next. */
+export interface Remembered {
+  /** The slowest successful transaction of the latest run that had one. */
+  slowestMs?: number;
+  /** The longest recent transaction, and the average of the latest ones. */
+  peakMs?: number;
+  typicalMs?: number;
+  /** Until then, the type counts as keeping up with its messages. */
+  keepsUp?: Deadline;
+  /** Set after a job was cut short: the order in which the next claim finds it first, so that it gets a run's full time. */
+  readyFirst?: boolean;
+}
