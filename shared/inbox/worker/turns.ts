@@ -37,9 +37,11 @@ export interface TurnTaker {
 /** A type is passed over for at most this long, or for as long as one of its jobs takes if that is more. */
 const PATIENCE_MS = 10_000;
 const KEEPS_UP_MS = 20_000;
+/** Time in the slots counts in steps of this size, so types with quick jobs simply alternate. */
+const STEP_MS = 10_000;
 
 /** The lowest goes first. Each number decides only if those before it are equal. */
-type Place = readonly [group: number, jobs: number, usedMs: number];
+type Place = readonly [group: number, jobs: number, usedSteps: number];
 
 const ALONE: Place = [1, 0, 0];
 const OVERDUE: Place = [2, 0, 0];
@@ -58,7 +60,7 @@ export class Share {
   get place(): Place {
     if (this.#patience && this.#patience.remainingMs() <= 0) return OVERDUE;
     const keepsUp = (this.#remembered.keepsUp?.remainingMs() ?? 0) > 0;
-    return [keepsUp ? 3 : 4, this.#lane.supply.jobs, this.#lane.durations.usedMs];
+    return [keepsUp ? 3 : 4, this.#lane.supply.jobs, Math.floor(this.#lane.durations.usedMs / STEP_MS)];
   }
 
   /** Call it whenever a type gets a turn. */
