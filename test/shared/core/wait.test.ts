@@ -1,11 +1,20 @@
 import { runInNewContext } from 'node:vm';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { RetryAfter, Throttled } from '../../../shared/core/errors.ts';
+import { NotYet, RetryAfter, Throttled } from '../../../shared/core/errors.ts';
 import { NOW, RETRY_AFTER } from '../../support/retry-after.ts';
 
 beforeEach(() => {
   vi.setSystemTime(NOW);
   return () => vi.useRealTimers();
+});
+
+test.each([
+  ['0', 1],
+  [' 0.0 ', 1],
+  ['0.5', 0.5],
+  [0, 0],
+])('NotYet reads %j as %d s, so that a header of 0 does not use up every wait at once', (given, seconds) => {
+  expect(new NotYet(given, { maxTimes: 1 }).seconds).toBe(seconds);
 });
 
 describe.each([RetryAfter, Throttled])('$name', (Wait) => {

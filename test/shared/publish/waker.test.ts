@@ -167,6 +167,15 @@ describe('a wake is a hint', () => {
     expect(queue.at(-1)).toEqual({ at: 3_000_000, body: wakeBody(0) });
   });
 
+  test('runs that end at different moments share the wake for one due time', async () => {
+    const { sent, waker } = recorder();
+    for (let ms = 4_500; ms > 0; ms -= 370) {
+      await waker.wakeIn(ms / 1000);
+      skip(370);
+    }
+    expect(sent).toHaveLength(1);
+  });
+
   test('two wakes for the same time become one', async () => {
     const { sent, waker } = recorder();
     await waker.wakeIn(30);

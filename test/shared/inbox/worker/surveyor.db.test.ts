@@ -46,6 +46,23 @@ test('a message does not wait for a slow one of another type, and the poll claim
   expect(await run({ handler })).toMatchObject({ handled: 2, asked: ['a', 'c'] });
 });
 
+test.each([
+  ['one type', ['a']],
+  ['several types', ['a', 'b']],
+])("with %s, a message that arrives at the end of a run's last job joins that run", async (_, types) => {
+  await arrive('a');
+  const { inbox } = db.instance();
+  const polled = Promise.withResolvers<void>();
+  const handler = vi.fn().mockImplementationOnce(() => polled.promise.then(() => arrive('a')));
+  const surveyTypes = async (...given) => {
+    const duringJob = handler.mock.calls.length > 0;
+    return await inbox.surveyTypes(...given).finally(() => duringJob && polled.resolve());
+  };
+  const shared = { store: { ...inbox, surveyTypes }, deadline: Deadline.in(600_000), handler };
+  const report = await handleDue(...types.map((messageType) => ({ ...shared, messageType })));
+  expect(report).toMatchObject({ handled: 2, workLeft: false });
+});
+
 test('a run ends although a due message is locked', async () => {
   await Promise.all([arrive('a'), arrive('b')]);
   const lock = await db.hold('inbox', { message_type: 'b' });

@@ -1,0 +1,97 @@
+import { describe, expect, test } from 'vitest';
+import { NotYet, RetryAfter, Unavailable } from '../../../shared/core/errors.ts';
+import { play, type Setup } from './day.ts';
+import { harmTo, longestGap, longestWait, slotSeconds, throws, UNHARMED } from './oracles.ts';
+
+const polls = throws(new NotYet(5, { maxTimes: 1_000 }));
+
+describe('new jobs and jobs that waited take turns', () => {
+  test.each<[string, Partial<Setup> & { keyed?: true; atEnd?: () => void }]>([
+    ['on a host', {}],
+    ['with keys', { keyed: true }],
+    ['in batches', { batched: true, policy: { batchSize: 5 } }],
+    ['under a rate', { policy: { rate: { max: 1, perSeconds: 1 } } }],
+    ['behind retries', { policy: { maxRetries: 1_000 }, atEnd: throws(new RetryAfter(5)) }],
+  ])('%s', (_, { keyed, atEnd = polls, ...setup }) =>
+    play({ on: 'host', ...setup }, async (day) => {
+      const key = () => keyed && String(Math.random());
+      const waiting = day.add(60, () => ({ ms: 2_000, key: key(), atEnd }));
+      await day.pass(150);
+      const added = await day.stream(0.2, 200, () => ({ ms: 100, key: key() }));
+      expect(longestWait(added)).toBeLessThan(25);
+      expect(Math.max(...waiting.map((job) => longestGap([job])))).toBeLessThan(100);
+    }),
+  );
+
+  test('a poll and a delayed job start within about 10 s behind a later flood', () =>
+    play({ on: 'host' }, async (day) => {
+      const polling = day.add(1, { ms: 1, atEnd: polls });
+      const delayed = day.add(5, (n) => ({ ms: 1, delaySeconds: 10 + 17 * n }));
+      day.add(500, { ms: 1_000 });
+      await day.pass(110);
+      expect(longestGap(polling)).toBeLessThan(5 + 13);
+      expect(longestWait(delayed)).toBeLessThan(13);
+    }));
+
+  test('polls do not prove that a service is up, so its outage fails no job beside them', () =>
+    play({ on: 'host' }, async (day) => {
+      day.add(8, { ms: 1, atEnd: polls });
+      const calling = day.add(4, { ms: 200, atEnd: throws(new Unavailable('payments')) });
+      await day.pass(600);
+      expect(harmTo(calling)).toEqual(UNHARMED);
+    }));
+});
+
+describe('types share their slots', () => {
+  const types = ['job', 'other'];
+
+  test.each(['function', 'host'] as const)(
+    'steady work that needs most of them goes before a bulk, on a %s',
+    (on) =>
+      play({ on, alone: true, types }, async (day) => {
+        const bulk = day.add(1_500, { type: 'other', ms: 200 });
+        await day.pass(3);
+        const orders = [];
+        for (let second = 0; second < 150; second++) {
+          orders.push(...day.add(3, { ms: 1_000 }));
+          await day.pass(1);
+        }
+        expect(longestWait(orders)).toBeLessThan(10);
+        expect(slotSeconds(bulk)).toBeGreaterThan(100);
+      }),
+  );
+
+  test('a bulk on a few keys does not pass for steady work', () =>
+    play({ on: 'host', types }, async (day) => {
+      day.add(1_200, (n) => ({ type: 'other', ms: 200, key: `k${n % 8}` }));
+      expect(longestWait(await day.stream(1.5, 60, { ms: 1_000 }))).toBeLessThan(10);
+    }));
+
+  test.each([
+    [4, 50_000],
+    [1, 10_000],
+  ])('two backlogs get about equal time in %i, although the jobs of one take %i ms', (parallelism, ms) =>
+    play({ on: 'host', types, policy: { parallelism } }, async (day) => {
+      const backlogs = [day.add(50, { ms }), day.add(300 * parallelism, { type: 'other', ms: 1_000 })];
+      await day.pass(400);
+      for (const jobs of backlogs) expect(slotSeconds(jobs) / (400 * parallelism)).toBeGreaterThan(0.35);
+    }),
+  );
+
+  test('a type whose long jobs hold most of them still gets turns', () =>
+    play({ on: 'host', timeoutSeconds: 900, types }, async (day) => {
+      day.add(3, { ms: 400_000 });
+      await day.pass(3);
+      day.add(300, { type: 'other', ms: 1_000 });
+      const short = day.add(300, { ms: 1_000 });
+      await day.pass(200);
+      expect(longestGap(short)).toBeLessThan(20);
+    }));
+
+  test("an uneven type does not sit out half of each run for another type's backlog", () =>
+    play({ on: 'wrapped host', timeoutSeconds: 300, types }, async (day) => {
+      day.add(1, { ms: 40_000 });
+      day.add(1_000, { type: 'other', ms: 2_000 });
+      expect(longestWait(await day.stream(0.2, 400, { ms: 500 }))).toBeLessThan(15);
+    }));
+});
