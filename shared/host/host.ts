@@ -10,7 +10,10 @@ import { type Task, Worker } from './worker.ts';
 export interface HostOptions {
   /** How often to look for due messages. Fractions are allowed. @default 2 */
   readonly pollSeconds?: number;
-  /** The limit for each job of a handler, from its start. It limits a whole run of any other worker, and of a wrapped handler. @default 60 */
+  /**
+   * The limit for each job of a handler, from its start. For the other hosts and for a wrapped handler, it limits a
+   * whole run, as a Lambda timeout does. @default 60
+   */
   readonly timeoutSeconds?: number;
   /**
    * How long running handlers may go on after a stop. They are then cancelled and their messages released, and 0 does
