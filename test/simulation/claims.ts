@@ -233,7 +233,8 @@ class Server extends MemoryInboxStore {
       retryCount: retryCount + Number(!exhausted),
       ...(expired && { lostLeases: lostLeases + 1, wasUnavailable: false, throttles: 0 }),
     });
-    this.#world.emit('leased', this.#world.message(row.externalMessageId), this.#process, exhausted);
+    const message = this.#world.message(row.externalMessageId);
+    this.#world.emit('leased', message, this.#process, exhausted);
     return {
       id: record.rowId,
       lock_token: record.lockToken,
@@ -249,7 +250,7 @@ class Server extends MemoryInboxStore {
       max_retries: maxRetries,
       lost_leases: record.lostLeases,
       sequence: record.sequence,
-      created_at: new Date(Date.now()).toISOString(),
+      created_at: new Date(Date.now() - now() + message.addedAt).toISOString(),
       replays: record.replays,
       final_attempt: finalAttempt,
       last_error: record.lastError,

@@ -7,8 +7,8 @@ export interface Remembered {
   /** The longest recent transaction, and the average of the latest ones. */
   peakMs?: number;
   typicalMs?: number;
-  /** Until then, the type counts as keeping up with its messages. */
-  keepsUp?: Deadline;
+  /** Until then, the type's work counts as steady. */
+  steady?: Deadline;
   /** Set after a job was cut short: the order in which the next claim finds it first, so that it gets a run's full time. */
   readyFirst?: boolean;
 }

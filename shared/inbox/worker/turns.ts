@@ -2,16 +2,19 @@
  * Which of a function's types gets a free slot. They are asked in this order:
  *
  * 1. A type that waits to run a suspect alone.
- * 2. A type that has not claimed in this run, or has been passed over for too long. The survey stands here too.
- * 3. A type that keeps up: it recently had nothing due while another one claimed. So steady work goes before a bulk.
- * 4. A type with a backlog.
+ * 2. A type that has just got work, or has been passed over for too long. The survey stands here too.
+ * 3. A type with steady work, which `share.ts` recognises.
+ * 4. A type whose work is too fresh to judge.
+ * 5. A type with a bulk.
+ * 6. Any whose last turn took nothing, until another takes something. Wakes or a slow answer can make a survey or an
+ *    empty claim due again at once.
  *
- * Within 3 and 4, the type with the fewest jobs is first, and then the one that has used the slots least. So backlogs
+ * Within 3 to 5, the type with the fewest jobs is first, and then the one that has used the slots least. So bulks
  * share the slots evenly, however long their jobs are.
  */
-import { Deadline } from '../../core/deadline.ts';
-import type { LaneState } from './lane-state.ts';
-import type { Remembered } from './remembered.ts';
+import type { Share } from './share.ts';
+import type { Counts } from './tally.ts';
+import type { WindDown } from './wind-down.ts';
 
 /**
  * What a lane does when its turn comes. With `wait`, it needs running messages to end first, and keeps the turn
@@ -28,64 +31,48 @@ export interface TurnTaker {
   readonly waitsToRunAlone: boolean;
   /** The survey has none, because it takes no slot. */
   readonly share?: Share;
-  turn(): Turn;
+  turn(windDown: WindDown): Turn;
   /** Never rejects. */
   claim(): Promise<void>;
   close(): Promise<void>;
 }
 
-/** A type is passed over for at most this long, or for as long as one of its jobs takes if that is more. */
-const PATIENCE_MS = 10_000;
-const KEEPS_UP_MS = 20_000;
-/** Time in the slots counts in steps of this size, so types with quick jobs simply alternate. */
-const STEP_MS = 10_000;
-
 /** The lowest goes first. Each number decides only if those before it are equal. */
 type Place = readonly [group: number, jobs: number, usedSteps: number];
 
-const ALONE: Place = [1, 0, 0];
-const OVERDUE: Place = [2, 0, 0];
+/** The turns of one run. */
+export class Turns {
+  /** Each with the run's count of claimed messages at its last turn. Their order decides between equal places. */
+  readonly #queue: Map<TurnTaker, number | undefined>;
+  readonly #counts: Readonly<Counts>;
 
-/** What one type has had of the slots. */
-export class Share {
-  readonly #lane: Pick<LaneState, 'supply' | 'durations'>;
-  readonly #remembered: Remembered;
-  #patience: Deadline | undefined = Deadline.in(0);
-
-  constructor(lane: Pick<LaneState, 'supply' | 'durations'>, remembered: Remembered) {
-    this.#lane = lane;
-    this.#remembered = remembered;
+  constructor(takers: readonly TurnTaker[], counts: Readonly<Counts>) {
+    this.#queue = new Map(takers.map((taker) => [taker, undefined]));
+    this.#counts = counts;
   }
 
-  get place(): Place {
-    if (this.#patience && this.#patience.remainingMs() <= 0) return OVERDUE;
-    const keepsUp = (this.#remembered.keepsUp?.remainingMs() ?? 0) > 0;
-    return [keepsUp ? 3 : 4, this.#lane.supply.jobs, Math.floor(this.#lane.durations.usedMs / STEP_MS)];
+  /** Returns the one that claims now, if any, and moves it to the back of the queue. */
+  take(windDown: WindDown): TurnTaker | undefined {
+    const all = [...this.#queue.keys()];
+    const waiting = all.filter((each) => each.turn(windDown) !== 'pass');
+    const [next] = waiting.sort((one, other) => compare(this.#placeOf(one), this.#placeOf(other)));
+    if (next?.turn(windDown) !== 'claim') return undefined;
+    this.#queue.delete(next);
+    this.#queue.set(next, this.#counts.claimed);
+    if (next.share) for (const { share } of all) share?.noteTurn(next.share);
+    return next;
   }
 
-  /** Call it whenever a type gets a turn. */
-  noteTurn(taker: Share): void {
-    const { supply, durations } = this.#lane;
-    if (taker === this) this.#patience = undefined;
-    else if (supply.wantsClaim) this.#patience ??= Deadline.in(Math.max(PATIENCE_MS, durations.typicalMs));
-    else this.#remembered.keepsUp = Deadline.in(KEEPS_UP_MS);
+  #placeOf(taker: TurnTaker): Place {
+    const { waitsToRunAlone, share } = taker;
+    if (waitsToRunAlone) return [1, 0, 0];
+    if (this.#queue.get(taker) === this.#counts.claimed) return [6, 0, 0];
+    if (share === undefined || share.overdue) return [2, 0, 0];
+    if (share.steady) return [3, share.jobs, share.usedSteps];
+    return [share.fresh ? 4 : 5, share.jobs, share.usedSteps];
   }
 }
 
-/** Returns the lane that claims now, if any. It moves to the back of the queue, which decides between equal places. */
-export function takeTurn(queue: TurnTaker[]): TurnTaker | undefined {
-  const [next] = queue.filter((each) => each.turn() !== 'pass').sort(byPlace);
-  if (next?.turn() !== 'claim') return undefined;
-  queue.push(...queue.splice(queue.indexOf(next), 1));
-  if (next.share) for (const { share } of queue) share?.noteTurn(next.share);
-  return next;
-}
-
-function byPlace(one: TurnTaker, other: TurnTaker): number {
-  const [a, b] = [placeOf(one), placeOf(other)];
+function compare(a: Place, b: Place): number {
   return a[0] - b[0] || a[1] - b[1] || a[2] - b[2];
-}
-
-function placeOf({ waitsToRunAlone, share }: TurnTaker): Place {
-  return waitsToRunAlone ? ALONE : (share?.place ?? OVERDUE);
 }

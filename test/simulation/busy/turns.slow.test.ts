@@ -33,6 +33,14 @@ describe('new jobs and jobs that waited take turns', () => {
       expect(longestWait(delayed)).toBeLessThan(13);
     }));
 
+  test('reminders that need most of the slots stay on time behind a later flood', () =>
+    play({ on: 'host' }, async (day) => {
+      const reminders = day.add(225, (n) => ({ ms: 2_000, delaySeconds: 1 + n / 1.5 }));
+      day.add(200, { ms: 2_000 });
+      await day.finish(reminders);
+      expect(longestWait(reminders)).toBeLessThan(13);
+    }));
+
   test('polls do not prove that a service is up, so its outage fails no job beside them', () =>
     play({ on: 'host' }, async (day) => {
       day.add(8, { ms: 1, atEnd: polls });
@@ -60,6 +68,61 @@ describe('types share their slots', () => {
         expect(slotSeconds(bulk)).toBeGreaterThan(100);
       }),
   );
+
+  test.each(['function', 'host'] as const)(
+    'steady work that starts behind catches up beside a bulk, on a %s',
+    (on) =>
+      play({ on, alone: true, types }, async (day) => {
+        day.add(1_000, { type: 'other', ms: 500 });
+        day.add(15, { ms: 1_000 });
+        const orders = await day.stream(2.8, 200, { ms: 1_000 });
+        expect(longestWait(orders.slice(-100))).toBeLessThan(15);
+      }),
+  );
+
+  test.each([
+    ['before', 0, 5],
+    ['after', 20, 0],
+  ])('steady work with wrong creation times keeps up, if a bulk comes %s it', (_, bulkAt, ordersAt) => {
+    const undated = (found) => ({
+      ...found,
+      messages: found.messages.map((each) => ({ ...each, createdAt: '' })),
+    });
+    const store = ({ claim }) => ({ claim: (request) => claim(request).then(undated) });
+    return play({ on: 'host', types, store }, async (day) => {
+      const orders = [];
+      for (let second = 0; second < 100; second++) {
+        if (second === bulkAt) day.add(1_200, { type: 'other', ms: 200 });
+        if (second >= ordersAt) orders.push(...day.add(3, { ms: 1_000 }));
+        await day.pass(1);
+      }
+      expect(longestWait(orders)).toBeLessThan(10);
+    });
+  });
+
+  test('a survey that takes longer than a poll leaves turns for the claims', () => {
+    const late = (found) => new Promise((resolve) => setTimeout(() => resolve(found), 2_100));
+    const store = ({ surveyTypes }) => ({ surveyTypes: (...given) => surveyTypes(...given).then(late) });
+    return play({ on: 'host', types, store }, async (day) => {
+      expect(await day.finish(day.add(120, { ms: 10 }))).toBeLessThan(30);
+    });
+  });
+
+  test('empty claims that take longer than a poll leave turns for the type with work', () => {
+    const late = (found) => new Promise((resolve) => setTimeout(() => resolve(found), 250));
+    const store = ({ claim }) => ({ surveyTypes: undefined, claim: (request) => claim(request).then(late) });
+    return play({ on: 'host', types: ['job', ...'abcdefghij'], store }, async (day) => {
+      expect(await day.finish(day.add(200, { ms: 10 }))).toBeLessThan(25);
+    });
+  });
+
+  test("an uneven type with nothing due does not end another type's runs early", () =>
+    play({ on: 'lost wakes', types, store: () => ({ surveyTypes: undefined }) }, async (day) => {
+      day.add(2, (n) => ({ ms: n * 7_000 }));
+      day.add(300, { type: 'other', ms: 1_000 });
+      await day.pass(110);
+      expect(Math.min(...day.runs)).toBeGreaterThan(26_000);
+    }));
 
   test('a bulk on a few keys does not pass for steady work', () =>
     play({ on: 'host', types }, async (day) => {
@@ -91,7 +154,7 @@ describe('types share their slots', () => {
   test("an uneven type does not sit out half of each run for another type's backlog", () =>
     play({ on: 'wrapped host', timeoutSeconds: 300, types }, async (day) => {
       day.add(1, { ms: 40_000 });
-      day.add(1_000, { type: 'other', ms: 2_000 });
-      expect(longestWait(await day.stream(0.2, 400, { ms: 500 }))).toBeLessThan(15);
+      day.add(200, () => ({ type: 'other', ms: day.clock.between(8_000, 16_000) }));
+      expect(longestWait(await day.stream(0.2, 400, { ms: 500 }))).toBeLessThan(30);
     }));
 });

@@ -16,7 +16,7 @@ export async function addWaitingJobs(db: EngineDatabase): Promise<Record<'poll' 
       if (id === 'retry') throw new RetryAfter(3_600, 'HTTP 500');
       throw new NotYet(7_200, { maxTimes: 120, reason: 'the video is rendering' });
     },
-    { countsWaits: true, deadline: Deadline.in(600_000) },
+    { deadline: Deadline.in(600_000) },
   );
   const scheduled = { message_type: 'order.placed', next_attempt_at_utc: daysAgo(-3) };
   await db.insert('inbox', scheduled);

@@ -152,7 +152,7 @@ const cases = {
     cut: false,
   },
   'not yet': {
-    arrange: () => ({ bad: throwing(new NotYet(600, { maxTimes: 1 })), countsWaits: true }),
+    arrange: () => ({ bad: throwing(new NotYet(600, { maxTimes: 1 })) }),
     kind: undefined,
     alone: ['refunded'],
     inBatch: ['refunded', 'handled', 'it ran again'],

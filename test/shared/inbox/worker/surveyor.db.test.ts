@@ -84,6 +84,14 @@ test('a run that cannot start asks nothing, and reports work left', async () => 
   expect(surveyTypes).not.toHaveBeenCalled();
 });
 
+test("a single type on the application's own store is never surveyed", async () => {
+  await arrive('a');
+  const store = { ...db.instance().inbox, surveyTypes: vi.fn() };
+  const options = { store, ownStore: true, messageType: 'a', deadline: Deadline.in(600_000), handler() {} };
+  expect(await handleDue(options)).toMatchObject({ handled: 1, workLeft: false });
+  expect(store.surveyTypes).not.toHaveBeenCalled();
+});
+
 test('idle types record a new, changed or removed rate, and are otherwise left alone', async () => {
   const recorded = async () =>
     StartLog.asWritten(await db.inbox.readStarts({ consumer: '', messageType: 'c' }))?.rate;
