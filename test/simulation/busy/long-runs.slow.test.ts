@@ -72,8 +72,8 @@ test("a host's health follows an outage and its end while one long job runs", ()
   }));
 
 test('a busy host is stuck only once a claim stays open long past its time', () => {
-  let hangs = false;
-  const store = ({ markFailed }) => ({ markFailed: (...given) => (hangs ? never() : markFailed(...given)) });
+  let hang: PromiseWithResolvers<never> | undefined;
+  const store = ({ markFailed }) => ({ markFailed: (...given) => hang?.promise ?? markFailed(...given) });
   return play({ on: 'host', store }, async (day) => {
     day.add(100, { ms: 50_000 });
     day.add(1, { ms: 1e9 });
@@ -81,9 +81,10 @@ test('a busy host is stuck only once a claim stays open long past its time', () 
       await day.pass(60);
       expect(stateOf(day)).toBe('ok');
     }
-    hangs = true;
+    hang = Promise.withResolvers();
     await day.pass(360);
     expect(stateOf(day)).toBe('stuck');
+    hang.reject(new Error('The scene is over'));
   });
 });
 
