@@ -9,12 +9,13 @@ const PATIENCE_MS = 10_000;
 const STEADY_MS = 20_000;
 /** Time in the slots is judged in steps of this size, because a single job says little. */
 const STEP_MS = 10_000;
-/** A type that needs more than this share of the slots would hardly catch up. */
+/** A type that needs less than this share of the slots catches up without going first. Above the maximum, it never would. */
+const MIN_LOAD = 0.4;
 const MAX_LOAD = 0.9;
 
 /**
  * What one type has had of the slots, and whether its work is *steady*. There are two signs of that: it has just caught
- * up, or its messages arrived slowly enough that it could. A bulk shows neither.
+ * up, or its messages arrived at a pace that it can match only by going first. A bulk shows neither.
  */
 export class Share {
   readonly #lane: Pick<LaneState, 'supply' | 'durations'>;
@@ -49,6 +50,15 @@ export class Share {
     return this.#lane.supply.jobs;
   }
 
+  get typicalMs(): number {
+    return this.#lane.durations.typicalMs;
+  }
+
+  /** True if it has no job only because of its `rate`, and needs a slot in a moment. */
+  get waitsForRate(): boolean {
+    return this.#lane.supply.atRate && this.jobs === 0;
+  }
+
   get usedSteps(): number {
     return Math.floor(this.#lane.durations.usedMs / STEP_MS);
   }
@@ -76,7 +86,8 @@ export class Share {
       const workMs = this.#sample.count * this.#lane.durations.typicalMs;
       if (workMs < STEP_MS) return;
       const spanMs = createdMs - this.#sample.createdMs;
-      if (workMs < spanMs * slots * MAX_LOAD) this.#remembered.steady = Deadline.in(STEADY_MS);
+      const load = workMs / (spanMs * slots);
+      if (load > MIN_LOAD && load < MAX_LOAD) this.#remembered.steady = Deadline.in(STEADY_MS);
     }
     this.#sample = { createdMs, count: 0 };
   }

@@ -12,8 +12,10 @@
  * Within 3 to 5, the type with the fewest jobs is first, and then the one that has used the slots least. So bulks
  * share the slots evenly, however long their jobs are.
  */
+
+import type { Run } from './run.ts';
 import type { Share } from './share.ts';
-import type { Counts } from './tally.ts';
+import { POLL_MS } from './supply.ts';
 import type { WindDown } from './wind-down.ts';
 
 /**
@@ -32,8 +34,8 @@ export interface TurnTaker {
   /** The survey has none, because it takes no slot. */
   readonly share?: Share;
   turn(windDown: WindDown): Turn;
-  /** Never rejects. */
-  claim(): Promise<void>;
+  /** Never rejects. @param kept how many free slots it must leave to others */
+  claim(kept: number): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -44,29 +46,45 @@ type Place = readonly [group: number, jobs: number, usedSteps: number];
 export class Turns {
   /** Each with the run's count of claimed messages at its last turn. Their order decides between equal places. */
   readonly #queue: Map<TurnTaker, number | undefined>;
-  readonly #counts: Readonly<Counts>;
+  readonly #run: Pick<Run, 'tally' | 'slots'>;
 
-  constructor(takers: readonly TurnTaker[], counts: Readonly<Counts>) {
+  constructor(takers: readonly TurnTaker[], run: Pick<Run, 'tally' | 'slots'>) {
     this.#queue = new Map(takers.map((taker) => [taker, undefined]));
-    this.#counts = counts;
+    this.#run = run;
   }
 
   /** Returns the one that claims now, if any, and moves it to the back of the queue. */
-  take(windDown: WindDown): TurnTaker | undefined {
+  take(windDown: WindDown): { readonly taker: TurnTaker; readonly kept: number } | undefined {
     const all = [...this.#queue.keys()];
+    // A turn that only met the rate was not in vain.
+    for (const each of all) if (each.share?.waitsForRate) this.#queue.set(each, undefined);
     const waiting = all.filter((each) => each.turn(windDown) !== 'pass');
     const [next] = waiting.sort((one, other) => compare(this.#placeOf(one), this.#placeOf(other)));
     if (next?.turn(windDown) !== 'claim') return undefined;
+    const kept = this.#leavesSlot(next) ? 1 : 0;
+    if (kept > 0 && this.#run.slots.free <= kept) return undefined;
     this.#queue.delete(next);
-    this.#queue.set(next, this.#counts.claimed);
+    this.#queue.set(next, this.#run.tally.counts.claimed);
     if (next.share) for (const { share } of all) share?.noteTurn(next.share);
-    return next;
+    return { taker: next, kept };
+  }
+
+  /**
+   * A bulk of slow jobs leaves a slot to a type that waits for its `rate`. That type would otherwise get only one
+   * window of starts for each slow job that ends.
+   */
+  #leavesSlot({ share, waitsToRunAlone }: TurnTaker): boolean {
+    const { size } = this.#run.slots;
+    if (waitsToRunAlone || !share || share.overdue || share.steady) return false;
+    return (
+      share.typicalMs > size * POLL_MS && [...this.#queue.keys()].some((each) => each.share?.waitsForRate)
+    );
   }
 
   #placeOf(taker: TurnTaker): Place {
     const { waitsToRunAlone, share } = taker;
     if (waitsToRunAlone) return [1, 0, 0];
-    if (this.#queue.get(taker) === this.#counts.claimed) return [6, 0, 0];
+    if (this.#queue.get(taker) === this.#run.tally.counts.claimed) return [6, 0, 0];
     if (share === undefined || share.overdue) return [2, 0, 0];
     if (share.steady) return [3, share.jobs, share.usedSteps];
     return [share.fresh ? 4 : 5, share.jobs, share.usedSteps];

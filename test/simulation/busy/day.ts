@@ -38,6 +38,8 @@ export interface Setup {
   /** A batch is one call to a service, which takes as long as its first job would. */
   readonly batched?: boolean;
   readonly policy?: HandlingPolicy;
+  /** The `rate` of the type `job` alone. */
+  readonly rate?: HandlingPolicy['rate'];
   /** Replaces methods of each instance's store. */
   readonly store?: (real: FullInboxStore) => Partial<FullInboxStore>;
 }
@@ -179,7 +181,7 @@ export class Day {
   }
 
   #define(process: Process): InboxHandlerFunction {
-    const { on, types = ['job'], batched, policy, store } = this.#setup;
+    const { on, types = ['job'], batched, policy, rate, store } = this.#setup;
     const forEachType = (value: unknown) => Object.fromEntries(types.map((type) => [type, value]));
     replaceWaker(
       process.name,
@@ -198,7 +200,7 @@ export class Day {
         this.#handle(all, tools),
       );
     const handle = (message, tools) => this.#handle([message], tools);
-    return inboxHandlerFor(engine)(forEachType({ handle }), options);
+    return inboxHandlerFor(engine)({ ...forEachType({ handle }), job: { handle, rate } }, options);
   }
 
   async #handle(messages: readonly { id: string }[], tools): Promise<void> {

@@ -7,6 +7,7 @@ import { doneOf, slotSeconds } from './oracles.ts';
 
 const longJobs = { on: 'host', timeoutSeconds: 3_600 } as const;
 const stateOf = (day: Day) => day.host?.health().workers[0].state;
+const refuse = () => Promise.reject(new DatabaseUnavailable('too many connections'));
 const never = () => new Promise(() => {});
 
 function watchOutput() {
@@ -30,7 +31,6 @@ describe.each(['host', 'wrapped host', 'function'] as const)('within a minute, a
 
   test('reopens the slots that got no connection', () => {
     let refusals = 2;
-    const refuse = () => Promise.reject(new DatabaseUnavailable('too many connections'));
     const store = ({ begin }) => ({ begin: (limits) => (refusals-- > 0 ? refuse() : begin(limits)) });
     return play({ ...setup, store }, async (day) => {
       const jobs = day.add(400, { ms: 1_000 });
@@ -50,6 +50,20 @@ describe.each(['host', 'wrapped host', 'function'] as const)('within a minute, a
         expect(lines.splice(0)).toContainEqual(expect.objectContaining({ lane: 'job', Handled, Failed: 0 }));
       }
     }));
+});
+
+test('a host that renews its leases reopens no slot that would take the last connection', () => {
+  // The first two jobs get no connection. At the checkpoint, only two of three further ones open.
+  const refused = [1, 2, 7];
+  let tries = 0;
+  const store = ({ begin }) => ({
+    begin: (limits) => (refused.includes(++tries) ? refuse() : begin(limits)),
+  });
+  return play({ ...longJobs, store }, async (day) => {
+    const jobs = day.add(4, { ms: 400_000 });
+    await day.pass(50);
+    expect(jobs.flatMap(({ starts }) => starts)).toHaveLength(3);
+  });
 });
 
 test('the request id of a busy host changes at least once a minute', () =>

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { NotYet, RetryAfter, Unavailable } from '../../../shared/core/errors.ts';
+import { State } from '../../../shared/message/message.ts';
 import { play, type Setup } from './day.ts';
 import { harmTo, longestGap, longestWait, slotSeconds, throws, UNHARMED } from './oracles.ts';
 
@@ -10,7 +11,7 @@ describe('new jobs and jobs that waited take turns', () => {
     ['on a host', {}],
     ['with keys', { keyed: true }],
     ['in batches', { batched: true, policy: { batchSize: 5 } }],
-    ['under a rate', { policy: { rate: { max: 1, perSeconds: 1 } } }],
+    ['under a rate', { rate: { max: 1, perSeconds: 1 } }],
     ['behind retries', { policy: { maxRetries: 1_000 }, atEnd: throws(new RetryAfter(5)) }],
   ])('%s', (_, { keyed, atEnd = polls, ...setup }) =>
     play({ on: 'host', ...setup }, async (day) => {
@@ -122,6 +123,32 @@ describe('types share their slots', () => {
       day.add(300, { type: 'other', ms: 1_000 });
       await day.pass(110);
       expect(Math.min(...day.runs)).toBeGreaterThan(26_000);
+    }));
+
+  test('a backlog that built up slowly during a pause does not go before a bulk', () =>
+    play({ on: 'host', types }, async (day) => {
+      day.world.inbox.paused.add('/other');
+      await day.stream(1, 800, { type: 'other', ms: 500 });
+      day.world.inbox.paused.clear();
+      const bulk = day.add(300, { ms: 1_000 });
+      await day.pass(100);
+      expect(slotSeconds(bulk) / 400).toBeGreaterThan(0.35);
+    }));
+
+  test('a type with a rate keeps up beside a bulk of slow jobs', () =>
+    play({ on: 'host', types, rate: { max: 2, perSeconds: 1 } }, async (day) => {
+      const bulk = day.add(100, () => ({ type: 'other', ms: day.clock.between(20_000, 30_000) }));
+      expect(longestWait(await day.stream(0.5, 500, { ms: 50 }))).toBeLessThan(45);
+      expect(slotSeconds(bulk) / ((4 * day.clock.now) / 1000)).toBeGreaterThan(0.8);
+    }));
+
+  test("the suspects of a crash share one wait for another type's slow jobs", () =>
+    play({ on: 'host', types }, async (day) => {
+      day.add(200, () => ({ type: 'other', ms: day.clock.between(6_000, 18_000) }));
+      await day.pass(20);
+      const suspects = day.add(40, { ms: 100 });
+      for (const { record } of suspects) record.state = State.Processing;
+      expect(await day.finish(suspects)).toBeLessThan(60);
     }));
 
   test('a bulk on a few keys does not pass for steady work', () =>
