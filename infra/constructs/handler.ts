@@ -22,9 +22,9 @@ export interface HandlerProps extends UserCode, FunctionSize, WakeOptions {
   /** The `consumer` of the inbox whose messages it handles. @default '' */
   readonly consumer?: string;
   /**
-   * The function's timeout. Set it to at least twice your slowest job. If the function is killed, no other instance
-   * takes its messages until this time plus 10 s has passed. They then run at the next sweep or wake. If you pass a
-   * `function` that has a timeout, that one applies.
+   * The function's timeout. Set it to at least twice your slowest job, or to more than four times with
+   * `onLeaseLost: 'fail'`. If the function is killed, no other instance takes its messages until this time plus 10 s
+   * has passed. They then run at the next sweep or wake. If you pass a `function` that has a timeout, that one applies.
    * @default Duration.seconds(30), or 70 s with `sleep`
    */
   readonly timeout?: Duration;

@@ -15,7 +15,7 @@ export function since(then: Instant): number {
 
 /** A deadline that errs on the early side. */
 export class Deadline {
-  /** It moves with the clock. So it limits each thing from that thing's start, and never passes. */
+  /** If true, the time left never shrinks, so each job and each statement gets the full limit. */
   readonly slides: boolean;
   readonly #start = instant();
   readonly #ms: number;

@@ -20,7 +20,7 @@ import type { Durations } from './durations.ts';
 import type { HandleSettings } from './options.ts';
 import type { Run } from './run.ts';
 
-/** The next record may be this many times further above the peak than the peak is above a typical job. */
+/** The reserve is the peak, plus this many times the gap between the peak and a typical job. */
 const HEADROOM = 4;
 const AT_MOST_ONCE_MS = 30_000;
 /** No reserve takes this part of a timeout, so that a run has time to start jobs after its margins. */

@@ -5,9 +5,9 @@
  * 2. A type that has just got work, or has been passed over for too long. The survey stands here too.
  * 3. A type with steady work, which `share.ts` recognises.
  * 4. A type whose work is too fresh to judge.
- * 5. A type with a bulk.
- * 6. Any whose last turn took nothing, until another takes something. Wakes or a slow answer can make a survey or an
- *    empty claim due again at once.
+ * 5. A type with a *bulk*: any other backlog.
+ * 6. A type or a survey whose last turn took nothing. It stays last until another type claims a message, because
+ *    wakes or a slow answer can make it due again at once.
  *
  * Within 3 to 5, the type with the fewest jobs is first, and then the one that has used the slots least. So bulks
  * share the slots evenly, however long their jobs are.
