@@ -6,6 +6,8 @@ import { type Declared, lookUp, sourceOf } from './exports.ts';
 export interface Member extends Doc {
   /** A static member's name begins with its class's. */
   readonly name: string;
+  /** The class that declares it, which can be a base class. */
+  readonly owner: string;
   /** As a program writes it: `queue`, `grantWake(grantee)` or, if it is static, `Engine.of(name)`. */
   readonly usage: string;
   /** A property's type or a method's result, as it is written. Empty if the compiler infers it. */
@@ -34,5 +36,5 @@ function readMember(source: Source, owner: string, element: ESTree.ClassElement)
     const { parameters } = source.call(name, element.value, doc);
     usage += `(${parameters.map(parameterName).join(', ')})`;
   }
-  return { ...doc, name, usage, types: annotation ? source.types(annotation.typeAnnotation) : [] };
+  return { ...doc, name, owner, usage, types: annotation ? source.types(annotation.typeAnnotation) : [] };
 }
