@@ -200,3 +200,7 @@ test('what add accepts, the wire takes: the size it counts is never less than wh
     ),
   );
 });
+
+test('the refusal of a negative delay points to sendAt, which takes a past time', () => {
+  expect(refusal({ ...minimal, delaySeconds: -0.002 }).message).toContain('use sendAt');
+});
