@@ -6,7 +6,7 @@ import { onTestFinished, vi } from 'vitest';
 
 /**
  * Points the AWS SDK at a Secrets Manager on loopback until the test ends. It stays silent if `secretOf` returns nothing.
- * It denies a write unless there is a `store`.
+ * It sends a `Response` as it is. It denies a write unless there is a `store`.
  */
 export async function serveSecrets(
   secretOf: (id: string) => object | string | undefined,
@@ -20,7 +20,8 @@ export async function serveSecrets(
       return;
     }
     const secret = secretOf(SecretId);
-    if (secret)
+    if (secret instanceof Response) response.writeHead(secret.status).end(await secret.clone().text());
+    else if (secret)
       response.end(
         JSON.stringify({ SecretString: typeof secret === 'string' ? secret : JSON.stringify(secret) }),
       );
