@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import sql from 'mssql';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { sqlNumber } from '../../../../../shared/engines/sqlserver/driver/connection-errors.ts';
 import { connect } from '../../../../../shared/engines/sqlserver/driver/connections.ts';
 import {
   type SqlServerTx,
@@ -18,9 +19,9 @@ type Write = (tx: SqlServerTx) => Promise<unknown>;
 
 const MARKS = ['written', 'deadlocked', 'later', 'SAVE TRAN', 'ROLLBACK TRAN', 'sp_unprepare'];
 
-async function start() {
+async function start(answer?: Parameters<typeof tdsServer>[0]) {
   const server = await tdsServer((request) =>
-    request.includes('deadlocked') ? { error: 1205, ended: 'rollback' } : undefined,
+    request.includes('deadlocked') ? { error: 1205, ended: 'rollback' } : answer?.(request),
   );
   const database = connect({ url: `sqlserver://sa:secret@127.0.0.1:${server.port}/app` }, { max: 1 });
   const pool = await database.pool();
@@ -190,4 +191,16 @@ test('a handler can return as soon as it has unprepared its statement', async ()
   expect(await scope.finish()).toBeUndefined();
   await transaction.commit();
   expect(await sent()).toBe('sp_unprepare, commit');
+});
+
+test("a COMMIT that the server rolls back rejects with the server's error, and frees its connection", async () => {
+  let commits = 0;
+  const begin = await start(({ kind }) =>
+    kind === 'commit' && ++commits === 1 ? { error: 41305, ended: 'rollback' } : undefined,
+  );
+  const refused = await begin();
+  expect(await refused.transaction.commit().catch(sqlNumber)).toBe(41305);
+  const next = await begin();
+  await next.transaction.commit();
+  expect([await next.sent(), next.pool.borrowed]).toEqual(['commit', 0]);
 });
