@@ -4,6 +4,7 @@ import type { IngestFunction } from '../lambda/functions/ingest.ts';
 import { once } from '../lambda/runtime/connections.ts';
 import type { InvocationContext } from '../lambda/runtime/invocation.ts';
 import { regionOf } from '../publish/client.ts';
+import { emulatorOf } from '../publish/emulator.ts';
 import { sqsClient } from '../publish/sqs.ts';
 import { deleteRecords, receiveRecords } from './records.ts';
 import type { Task } from './worker.ts';
@@ -16,7 +17,7 @@ const LONG_POLL_SECONDS = 5;
 
 /** Does for ingest what Lambda's SQS trigger does: it receives a batch, invokes, and deletes what was stored. */
 export function queuePoller(ingest: IngestFunction, url: string, endpoint: string | undefined): Task['run'] {
-  const client = sqsClient({ endpoint, region: regionOf(url) });
+  const client = sqsClient({ endpoint: endpoint ?? emulatorOf(url), region: regionOf(url) });
   const queueArn = once(async () => {
     const response = await client.send(
       new GetQueueAttributesCommand({ QueueUrl: url, AttributeNames: ['QueueArn'] }),

@@ -4,6 +4,7 @@ import { inParallel } from '../../core/parallel.ts';
 import type { Logger } from '../../core/telemetry.ts';
 import { within } from '../../core/time-limit.ts';
 import type { DelayedRecord } from '../../inbox/sqs/consume.ts';
+import { emulatorOf } from '../../publish/emulator.ts';
 
 interface DelayOptions {
   /** An endpoint to use instead of AWS's. */
@@ -50,11 +51,12 @@ async function tell(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const { ChangeMessageVisibilityBatchCommand, sharedSqsClient } = await import('../../publish/sqs.ts');
-  const client = sharedSqsClient(endpoint);
   const calls = await inParallel(callsOf(records), CALLS_AT_ONCE, async ({ arn, entries }) => {
     try {
+      const url = await queueUrl(arn, sharedSqsClient(endpoint), endpoint);
+      const client = sharedSqsClient(endpoint ?? emulatorOf(url));
       const command = new ChangeMessageVisibilityBatchCommand({
-        QueueUrl: await queueUrl(arn, client, endpoint),
+        QueueUrl: url,
         Entries: entries.map(({ record, seconds }, index) => ({
           Id: String(index),
           ReceiptHandle: record.receiptHandle,
