@@ -38,7 +38,6 @@ const block = (guide: string, name: string | number = 1) => import(`${extract(gu
 
 test.each([
   ['../start', 'functions/write-invoice', 'order.placed', 'invoices'],
-  ['handle-once', 'write-invoice', 'order.placed', 'invoices'],
   ['handle-once', 'shipments', 'order.placed', 'shipments'],
   ['handle-once', 'batch', 'order.placed', 'invoices'],
   ['handle-once', 'audit', 'order.placed', 'audit_log'],

@@ -1,21 +1,22 @@
 import { execFile } from 'node:child_process';
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, inject, onTestFinished, test, vi } from 'vitest';
 import { testRelaybox } from '../../shared/testing/index.ts';
 import { extract } from '../support/guides.ts';
 
-const tablesSql = /^```sql\n(.*?)^```/ms.exec(readFileSync('docs/start.md', 'utf8'))?.[1] ?? '';
+const sqlOf = (page: string) => /^```sql\n(.*?)^```/ms.exec(readFileSync(page, 'utf8'))?.[1] ?? '';
+const tablesSql = sqlOf('docs/start.md');
 
 test("the example tests pass on the start guide's files and an embedded server, and print no logs or metrics", async () => {
   const cwd = extract('test-your-handlers');
-  copyFileSync(`${extract('../start')}/functions/place-order.ts`, `${cwd}/functions/place-order.ts`);
-  writeFileSync(`${cwd}/tables.sql`, tablesSql);
+  for (const page of ['../start', 'run-background-jobs']) cpSync(extract(page), cwd, { recursive: true });
+  writeFileSync(`${cwd}/tables.sql`, tablesSql + sqlOf('docs/guides/run-background-jobs.md'));
   writeFileSync(`${cwd}/vitest.config.js`, 'export default { test: { globals: true, maxWorkers: 1 } };');
   const vitest = [resolve('node_modules/vitest/vitest.mjs'), 'run', '--no-color'];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, vitest, { cwd });
-  expect(stdout).toContain('5 passed (5)');
+  expect(stdout).toContain('8 passed (8)');
   expect(stdout + stderr).not.toContain('{"');
 });
 

@@ -1,4 +1,4 @@
-/** What docs/producing.md says about ids and about the rights of `relaybox_add`. */
+/** What the manual says about ids and about the rights of `relaybox_add`. */
 import { readFileSync } from 'node:fs';
 import pg from 'pg';
 import { afterAll, beforeEach, expect, inject, onTestFinished, test, vi } from 'vitest';
@@ -71,7 +71,7 @@ test('the reminder replaces one that waits, and follows one that was sent', asyn
 
 test('relaybox_add needs both grants of the page', async () => {
   const role = `adder_${newId().replaceAll('-', '')}`;
-  const page = readFileSync('docs/producing.md', 'utf8').replaceAll('your_login', role);
+  const page = readFileSync('docs/guides/add-from-sql.md', 'utf8').replaceAll('your_login', role);
   const [usage = '', execute = ''] = page.match(/^GRANT .*/gm) ?? [];
   const client = new pg.Client(box.url);
   await client.connect();
