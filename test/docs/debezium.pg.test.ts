@@ -4,7 +4,7 @@ import { createIngest, type Mapping } from '../../shared/lambda/postgres/index.t
 import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { testRelaybox } from '../../shared/testing/index.ts';
 import { type Change, cloudEvent, ownFormat } from '../events/debezium.ts';
-import { extract } from '../support/guides.ts';
+import { moduleOf } from '../support/recipes.ts';
 import { watchWarnings } from '../support/warnings.ts';
 
 const box = await testRelaybox({ url: inject('postgresUrl') });
@@ -31,8 +31,7 @@ const changes: Change[] = [
   { op: 't', lsn: 600, table: 'orders' },
 ];
 
-const guidesMapping = async (): Promise<Mapping> =>
-  (await import(`${extract('receive-foreign-events')}/debezium.ts`)).debezium;
+const guidesMapping = async (): Promise<Mapping> => (await moduleOf('debezium', 'debezium.ts')).debezium;
 
 /** Resolves to all rows of the inbox. */
 async function ingest(events: readonly unknown[], mapping?: Mapping) {
@@ -52,7 +51,7 @@ test.each([
   ['CloudEvents without schemas', cloudEvent, false],
   ['its own format', ownFormat, true],
   ['its own format without schemas', ownFormat, false],
-])("the guide's mapping keeps each of Debezium's changes once, in %s", async (_, write, schemas) => {
+])("the recipe's mapping keeps each of Debezium's changes once, in %s", async (_, write, schemas) => {
   const warnings = watchWarnings();
   const mapping = await guidesMapping();
   const events = changes.map((change) => write(change, schemas));

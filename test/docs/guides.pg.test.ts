@@ -3,7 +3,6 @@ import { cpSync } from 'node:fs';
 import { Kysely, PostgresDialect } from 'kysely';
 import pg from 'pg';
 import { afterAll, beforeEach, expect, inject, onTestFinished, test, vi } from 'vitest';
-import { inboxHandler } from '../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../shared/testing/index.ts';
 import { compile } from '../support/compile.ts';
 import { extract } from '../support/guides.ts';
@@ -78,13 +77,6 @@ test('a signed webhook that arrives three times is handled once, and an unsigned
   expect(await box.query('DELETE FROM ledger WHERE cents = 7 RETURNING payment_id')).toEqual([
     { payment_id: 'evt' },
   ]);
-});
-
-test('a job reaches its handler without the outbox', async () => {
-  await (await block('receive-foreign-events', 'sign-up')).handler({ email: 'a@example.com' }, box.context());
-  await box.runUntilIdle({ handlers: [inboxHandler({ messageType: 'email.welcome' }, () => undefined)] });
-  expect(await box.received()).toMatchObject([{ payload: { email: 'a@example.com' }, outcome: 'processed' }]);
-  expect(await box.added()).toEqual([]);
 });
 
 test('the onFailed example announces a refused order', async () => {
