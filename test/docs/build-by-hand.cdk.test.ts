@@ -123,8 +123,8 @@ function alarms(): string[][] {
   });
 }
 
-test('the tables in docs/without-cdk.md are those of the template', async () => {
-  await expectTables('docs/without-cdk.md', {
+test('the tables in docs/build-by-hand.md are those of the template', async () => {
+  await expectTables('docs/build-by-hand.md', {
     '| Function | Timeout |': sizes(),
     '| Functions | Variables |': variables(),
     '| Functions | Actions |': actions(),
