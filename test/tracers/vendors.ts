@@ -39,7 +39,7 @@ const hex = (id: bigint) => id.toString(16).padStart(16, '0');
 export const datadog: Vendor = {
   name: 'dd-trace',
   preload: require.resolve('dd-trace/init'),
-  banner: /banner: "(.*)"/.exec(readFileSync('docs/guides/trace-with-a-vendor.md', 'utf8'))?.[1] ?? '',
+  banner: /banner: "(.*)"/.exec(readFileSync('docs/guides/trace-messages.md', 'utf8'))?.[1] ?? '',
   variables: (collectorUrl) => ({
     DD_TRACE_AGENT_URL: collectorUrl,
     DD_TRACE_AGENT_PROTOCOL_VERSION: '0.4',
