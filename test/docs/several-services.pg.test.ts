@@ -172,3 +172,31 @@ test('a service that moves to its own schema keeps its messages, their order and
   for (const schema of ['relaybox', 'billing_relaybox'])
     await succeeds('doctor', '--url', url, '--schema', schema);
 });
+
+test('a service that moves takes its own jobs along, also from a source that the other service uses', async () => {
+  const { url, pool } = kept(await createDatabase());
+  await succeeds('migrate', '--url', url, '--schema', 'relaybox');
+  const before = await deployment(url, 'relaybox', 'billing');
+  const reminder = { source: 'billing', id: 'tomorrow' };
+  await before.receive('billing-jobs', 'charge.due', 'first');
+  await withTransaction(
+    ({ inbox }) => inbox.add({ ...reminder, messageType: 'reminder.due', payload: {}, delaySeconds: 86_400 }),
+    { settings: before.settings },
+  );
+  await before.receive('billing', 'invoice.created', 'stays');
+  await before.handled('invoice.created');
+
+  const byType = /`(OR \(source = .*?)`/.exec(page)?.[1];
+  const moved = ['--url', url, '--schema', 'billing_relaybox'];
+  await succeeds('migrate', ...moved);
+  await pool.query(block('BEGIN;').replace("consumer = ''", `$& ${byType}`));
+  await succeeds('migrate', ...moved);
+
+  expect((await pool.query(block('SELECT source'))).rows).toMatchObject([
+    { message_type: 'invoice.created' },
+  ]);
+  const { settings, receive, handled } = await deployment(url, 'billing_relaybox', 'billing');
+  await receive('billing-jobs', 'charge.due', 'second');
+  expect(await handled('charge.due')).toEqual(['first', 'second']);
+  expect(await withTransaction(({ inbox }) => inbox.cancel(reminder), { settings })).toBe('cancelled');
+});
