@@ -28,7 +28,10 @@ export class CalledRequests {
     });
   }
 
-  /** Gives each its place in the queue now. `asked` resolves to undefined if mssql refuses the request without asking. */
+  /**
+   * Gives each called request its place in the transaction's queue now. `asked` resolves to the request's callback when
+   * mssql asks for the connection. It resolves to undefined if mssql refuses the request before that.
+   */
   reserve(enqueue: (request: object, asked: Promise<Borrow | undefined>) => void): void {
     for (const call of this.#calls) {
       if (call.resolve) continue;
