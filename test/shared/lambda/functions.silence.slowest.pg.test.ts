@@ -147,7 +147,8 @@ describe.each(kinds)('%s ends within 200 ms of its deadline', (kind) => {
       port,
       database: 'app',
       tls: false,
-      secretArn: 'silent',
+      // A process remembers each secret, and every case must start cold.
+      secretArn: crypto.randomUUID(),
     });
     const settings = readSettings({ RELAYBOX_DATABASE, RELAYBOX_INBOX_SOURCE: 'shop' });
     expect(await overrunMs(kind, settings, 4, asked.promise)).toBeLessThanOrEqual(200);
