@@ -1,5 +1,7 @@
 import { ConfigurationError } from '../../../core/errors.ts';
 import { granted, type NewLogin, routinesOf, type WorkerKind } from '../../common/grants.ts';
+import { retryLostRace } from '../../common/login-race.ts';
+import { deadlock, sqlNumber } from '../driver/connection-errors.ts';
 import type { Database } from '../driver/database.ts';
 import { type Names, quoted } from '../names.ts';
 import { permissionsOf } from './check.ts';
@@ -27,8 +29,20 @@ SET @sql = CASE WHEN DATABASE_PRINCIPAL_ID(@p1) IS NULL THEN N'CREATE USER ' + Q
   ELSE N'ALTER USER ' + QUOTENAME(@p1) + N' WITH LOGIN = ' END + QUOTENAME(@p1);
 EXEC (@sql);`;
 
+/** The login or its user was created between our check and our statement. */
+const ALREADY_EXISTS = [15025, 15023];
+
+/** A grant waits for another session's, so only a deadlock makes it fail. */
+function lostRace(error: unknown): boolean {
+  return deadlock(error) || ALREADY_EXISTS.includes(sqlNumber(error) ?? 0);
+}
+
 /** Creates or updates a login and its user. It only ever adds rights. Returns a warning for each optional part that it skipped. */
 export async function createLogin(database: Database, names: Names, login: NewLogin): Promise<string[]> {
+  return await retryLostRace(() => setUpLogin(database, names, login), lostRace);
+}
+
+async function setUpLogin(database: Database, names: Names, login: NewLogin): Promise<string[]> {
   const { user, password, tables = [], roles = [] } = login;
   if (password === undefined)
     throw new ConfigurationError(`SQL Server does not support IAM logins. Give ${quoted(user)} a secret.`);
@@ -49,7 +63,8 @@ export async function createLogin(database: Database, names: Names, login: NewLo
   // A server permission can only be granted from master.
   await database
     .query('EXEC master.sys.sp_executesql @p1', [`GRANT VIEW SERVER STATE TO ${quoted(user)}`])
-    .catch(() => {
+    .catch((error: unknown) => {
+      if (lostRace(error)) throw error;
       warnings.push(
         'VIEW SERVER STATE could not be granted, so the maintain function cannot see long-running transactions',
       );

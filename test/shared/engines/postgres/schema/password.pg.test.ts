@@ -54,6 +54,19 @@ test.each([
   await expect(asAdmin(urlAs(db.url, user, 'another'), async () => undefined)).rejects.toThrow(/password/);
 });
 
+test('the plain password is sent again if another session changed the same rights meanwhile', async () => {
+  // A sequence is not rolled back, so only the first script with the plain password fails.
+  await db.pool.query(`CREATE SEQUENCE tries;
+    CREATE FUNCTION collide() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
+      IF current_setting('relaybox.script', true) <> '' AND nextval('public.tries') = 1 THEN
+        RAISE 'tuple concurrently updated' USING ERRCODE = 'XX000';
+      END IF;
+    END $$;
+    CREATE EVENT TRIGGER collide ON ddl_command_end WHEN TAG IN ('GRANT') EXECUTE FUNCTION collide()`);
+  await create('after a race');
+  await asAdmin(urlAs(db.url, user, 'after a race'), (relay) => relay.query('SELECT FROM outbox_messages'));
+});
+
 test('a refusal of the plain password does not quote it', async () => {
   const error = await create('hunter2').catch((thrown: unknown) => thrown);
   expect(error).toMatchObject({ message: expect.stringMatching(/XX000, HTTP code 400.*weak password/) });
