@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { inject, onTestFinished } from 'vitest';
+import { expect, inject, onTestFinished } from 'vitest';
 
 const main = fileURLToPath(new URL('../../cli/main.ts', import.meta.url));
 
@@ -20,6 +20,8 @@ export function local(
   });
   onTestFinished(() => void child.kill('SIGKILL'));
   const output = { text: '' };
+  // The examples and Relaybox's own functions all run through here.
+  onTestFinished(() => expect(output.text).not.toContain('will be missing on Lambda'));
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (chunk) => {
       output.text += String(chunk);
