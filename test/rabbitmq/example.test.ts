@@ -5,8 +5,8 @@ import type { Context } from 'aws-lambda';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { handler } from '../../examples/rabbitmq/amazon-mq.ts';
 import { rabbitPublisher } from '../../examples/rabbitmq/publisher.ts';
+import { textPayload } from '../../shared/index.ts';
 import { closeConnections, createRelay, withTransaction } from '../../shared/lambda/postgres/index.ts';
-import { extract } from '../support/guides.ts';
 import { claimedMessage } from '../support/messages.ts';
 import { tcpProxy } from '../support/tcp-proxy.ts';
 import { type Broker, createBroker } from './broker.ts';
@@ -230,7 +230,7 @@ it('rejects headers that amqplib cannot encode, and sends the largest that it ac
   ]);
 });
 
-it("sends bare text from a row of another program, or through the guide's `withBareText`", async () => {
+it('sends bare text from another program, from `textPayload`, or from a string that `prepare` decodes', async () => {
   const xml = '<order id="17"/>';
   const channel = await channelOf(example);
   const { queue } = await channel.assertQueue('', { exclusive: true, durable: false });
@@ -242,14 +242,20 @@ it("sends bare text from a row of another program, or through the guide's `withB
   await example.sql(`INSERT INTO outbox_messages (id, destination, message_type, payload, created_at_utc)
     VALUES (gen_random_uuid(), 'orders', 'text', 'order-17', now())`);
 
-  const { withBareText } = await import(`${extract('use-your-own-publisher')}/bare-text.ts`);
   const publisher = rabbitPublisher(example.url, 'orders');
   onTestFinished(publisher.close);
+  const decoding: typeof publisher = {
+    ...publisher,
+    prepare: (message) => publisher.prepare({ ...message, payload: JSON.parse(message.payload) }),
+  };
   await withTransaction(({ outbox }) =>
-    outbox.add({ destination: 'bare', messageType: 'text', payload: xml }),
+    outbox.add([
+      { destination: 'orders', messageType: 'text', payload: textPayload(xml) },
+      { destination: 'bare', messageType: 'text', payload: 'a\x1Cb' },
+    ]),
   );
-  await createRelay({ destinations: new Map([['bare', withBareText(publisher)]]) })({});
-  await expect.poll(() => bodies).toEqual(new Set([xml, 'order-17']));
+  await createRelay({ destinations: new Map([['bare', decoding]]) })({});
+  await expect.poll(() => bodies).toEqual(new Set([xml, 'order-17', 'a\x1Cb']));
 });
 
 it('replaces a connection that has gone silent', async () => {

@@ -14,10 +14,9 @@ import {
 import { UNREADABLE_TYPE } from '../../message/envelope/names.ts';
 import { schema } from '../../message/schema.ts';
 
-/** A catalogue already says how each payload is read. */
+/** A catalogue already has each payload's schema. It does not say which payloads are text. */
 export function payloadRules(messages: unknown) {
-  const taken = v.never('omitted when messages is set');
-  return messages ? { schema: taken, raw: taken } : { schema, raw: flag };
+  return { schema: messages ? v.never('omitted when messages is set') : schema, raw: flag };
 }
 
 /** The fields of a partial `Backoff`. */

@@ -46,7 +46,9 @@ test('a function that contradicts its catalogue is refused when it is created', 
   expect(() => inboxHandler({ messages, messageType: 'paid' as never }, () => {})).toThrow(
     'one of placed, billed',
   );
-  expect(() => sqsConsumer({ messages, raw: true }, () => {})).toThrow('raw must be omitted');
+  expect(() => sqsConsumer({ messages, schema: messages.placed.schema }, () => {})).toThrow(
+    'schema must be omitted',
+  );
 });
 
 test("the compiler's errors name each mistake", async () => {
