@@ -120,7 +120,8 @@ export class MemoryOutboxStore extends CurrentOutboxStore implements OldOutboxMe
   }
 }
 
-interface MemoryOutboxHarness extends FullOutboxHarness {
+/** What `memoryOutbox` returns. */
+export interface MemoryOutboxHarness extends FullOutboxHarness {
   readonly store: FullOutboxHarness['store'] & OldOutboxMethods;
   readonly another: FullOutboxHarness['store'] & OldOutboxMethods;
   inspect(id: string): Promise<Required<OutboxRowView> | undefined>;

@@ -19,6 +19,7 @@ export function sourceOf(file: string): Source {
 }
 
 export function isType({ node }: Declared): boolean {
+  if (node.type === 'ExportNamedDeclaration') return node.exportKind === 'type';
   return node.type === 'TSInterfaceDeclaration' || node.type === 'TSTypeAliasDeclaration';
 }
 
@@ -55,6 +56,9 @@ function exportedBy(file: string, statement: ESTree.Node): Declared[] {
   const source = sourceOf(file);
   return statement.specifiers.map((specifier) => {
     const local = source.text(specifier.local);
+    // Another package's type is described where it is exported.
+    if (statement.source?.value.startsWith('.') === false)
+      return { ...source.doc(statement), name: source.text(specifier.exported), file, node: statement };
     const found = statement.source ? imported(file, statement.source.value, local) : lookUp(file, local);
     if (!found) throw new Error(`${file} exports ${local}, but its declaration was not found.`);
     // A name can be deprecated in one entry point and current in another.

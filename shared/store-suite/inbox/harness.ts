@@ -42,7 +42,7 @@ export interface InboxHarness<Tx = unknown> {
   close(): Promise<void>;
 }
 
-/** A harness as the cases get it. */
+/** A harness whose stores have the optional methods too, as `memoryInbox` returns it. */
 export interface FullInboxHarness<Tx = unknown> extends InboxHarness<Tx> {
   readonly store: FullInboxStore<Tx>;
   readonly another: FullInboxStore<Tx>;

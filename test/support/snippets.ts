@@ -1,0 +1,40 @@
+/** The manual's TypeScript blocks, as the files of a project. */
+import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { withExtensions } from './guides.ts';
+
+/** What the reader's own stack has, in every page about the CDK. */
+const ambient = `
+declare const stack: import('aws-cdk-lib').Stack;
+declare const cluster: import('aws-cdk-lib/aws-rds').DatabaseCluster;
+declare const alarmTopic: import('aws-cdk-lib/aws-sns').Topic;
+declare const placeOrderFunction: import('aws-cdk-lib/aws-lambda').Function;
+declare const relaybox: import('relaybox/cdk').Relaybox;`;
+
+/** A first line `// name.ts` names a block, so that others on its page can import it. */
+function snippetsOf(page: string): [string, string][] {
+  const blocks = readFileSync(page, 'utf8').matchAll(/(?:^<!--((?:(?!-->).)*)-->\s*)?^```ts\n(.*?)^```/gms);
+  return [...blocks].map(([, assumed = '', code = ''], index) => [
+    join(page, /^\/\/ ([\w./-]+\.m?ts)\b/.exec(code)?.[1] ?? `block-${index + 1}.ts`),
+    `${withExtensions(code).replace(/\((\s*)this,/g, '($1stack,')}\n${assumed}\nexport {};`,
+  ]);
+}
+
+/** Writes a folder for each page, and `ambient.d.ts`. Returns each block's code by its path. */
+export function writeSnippets(folder: string): Map<string, string> {
+  const snippets = new Map(globSync(['README.md', 'docs/**/*.md']).flatMap(snippetsOf));
+  const files = {
+    ...Object.fromEntries(snippets),
+    // The guide to testing continues in the start guide's project.
+    'docs/guides/test-your-handlers.md/functions/place-order.ts':
+      "export * from '../../../start.md/functions/place-order.ts';",
+    'docs/guides/test-your-handlers.md/functions/write-invoice.ts':
+      "export * from '../../../start.md/functions/write-invoice.ts';",
+    'ambient.d.ts': ambient,
+  };
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), text);
+  }
+  return snippets;
+}
