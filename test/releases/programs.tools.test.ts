@@ -20,6 +20,7 @@ function compileAll(versions: string[], locate: (entry: Entry, version: string) 
   const entries = new Map(entriesOf('.').map((entry) => [entry.specifier, entry]));
   const programs = versions.map((version) => {
     const program = readFileSync(`test/releases/programs/${version}.ts`, 'utf8');
+    expect(program, 'TypeScript 7 never finishes with `import *` of a record').not.toMatch(/\* as \w+ from 'relaybox/);
     const located = program.replace(/(?<=from ')relaybox[^']*/g, (name) => locate(entries.get(name) as Entry, version));
     return write(`${version}.ts`, located);
   });
