@@ -1,4 +1,4 @@
-import { type HandlerContext, inboxHandler, sql } from '#orders-database';
+import { inboxHandler, sql, type Tools } from '#orders-database';
 import { messageId } from '../../shared/message/id.ts'; // 'relaybox'
 import type { Message } from '../../shared/message/message.ts'; // 'relaybox'
 import { OrderPlaced } from './events.ts';
@@ -6,7 +6,7 @@ import { OrderPlaced } from './events.ts';
 /** Writes an invoice and announces it. Both commit together with the message's Processed mark. */
 export async function writeInvoice(
   { source, id, replay, payload }: Message<OrderPlaced>,
-  { tx, outbox }: HandlerContext,
+  { tx, outbox }: Tools,
 ): Promise<void> {
   const { orderId, amountCents } = payload;
   await tx.query(sql.insertInvoice, [orderId, amountCents]);

@@ -1,10 +1,8 @@
-import type { FullBoundInbox, FullHandlerContext } from 'relaybox/postgres/lambda';
+import type { Tools } from 'relaybox/postgres/lambda';
 import type { messages } from './messages.ts';
 
-type Tools = FullHandlerContext<typeof messages> & { inbox: FullBoundInbox<typeof messages> };
-
 /** Marks an invoice as paid and cancels its reminder. Both commit, or neither does. */
-export async function markPaid({ tx, inbox }: Tools, invoiceId: string): Promise<void> {
+export async function markPaid({ tx, inbox }: Tools<typeof messages>, invoiceId: string): Promise<void> {
   // Webhooks arrive in any order, so the invoice may not be there yet.
   await tx.query(
     "INSERT INTO invoices (id, status) VALUES ($1, 'paid') ON CONFLICT (id) DO UPDATE SET status = 'paid'",
@@ -14,7 +12,7 @@ export async function markPaid({ tx, inbox }: Tools, invoiceId: string): Promise
 }
 
 /** Locks an unpaid invoice, so that it stays unpaid until the transaction ends. */
-export async function lockIfUnpaid({ tx }: Tools, invoiceId: string): Promise<boolean> {
+export async function lockIfUnpaid({ tx }: Tools<typeof messages>, invoiceId: string): Promise<boolean> {
   const unpaid = "SELECT FROM invoices WHERE id = $1 AND status <> 'paid' FOR UPDATE";
   return (await tx.query(unpaid, [invoiceId])).rowCount === 1;
 }
