@@ -58,7 +58,8 @@ test('the plain password is sent again if another session changed the same right
   // A sequence is not rolled back, so only the first script with the plain password fails.
   await db.pool.query(`CREATE SEQUENCE tries;
     CREATE FUNCTION collide() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
-      IF current_setting('relaybox.script', true) <> '' AND nextval('public.tries') = 1 THEN
+      IF coalesce(current_setting('relaybox.script', true), '') = '' THEN RETURN; END IF;
+      IF nextval('public.tries') = 1 THEN
         RAISE 'tuple concurrently updated' USING ERRCODE = 'XX000';
       END IF;
     END $$;
