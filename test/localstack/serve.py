@@ -19,4 +19,9 @@ def stay_local(event, args):
 
 
 sys.addaudithook(stay_local)
+
+from localstack.utils.aws import aws_stack  # noqa: E402
+
+# Otherwise LocalStack looks up a host name for S3 when it first needs one.
+aws_stack.CACHE_S3_HOSTNAME_DNS_STATUS = False
 runpy.run_module("localstack.runtime.main", run_name="__main__")
