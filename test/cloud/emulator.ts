@@ -76,12 +76,12 @@ async function answers(url: string): Promise<true | undefined> {
   );
 }
 
-/** MiniStack hands its own environment on to the functions, so it gets no more than it needs. */
+/** MiniStack hands its own environment on to the functions, so it gets no variable that a user would lack. */
 function environment(port: number, folder: string): Record<string, string> {
   return {
     // The first Node on the path runs the functions, so put ours there.
     PATH: [dirname(process.execPath), process.env['PATH'] ?? ''].join(':'),
-    // A profile in the caller's home could make the SDK ignore the endpoints below.
+    // A profile in the caller's home could make the SDK ignore the endpoint that MiniStack gives it.
     HOME: folder,
     TMPDIR: folder,
     AWS_EC2_METADATA_DISABLED: 'true',
@@ -90,10 +90,6 @@ function environment(port: number, folder: string): Record<string, string> {
     GATEWAY_PORT: String(port),
     LAMBDA_EXECUTOR: 'local',
     IOT_MTLS_ENABLED: '0',
-    AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
-    // These clients need an explicit endpoint, because the emulator's queue URLs name another host.
-    AWS_ENDPOINT_URL_SQS: `http://127.0.0.1:${port}`,
-    AWS_ENDPOINT_URL_EVENTBRIDGE: `http://127.0.0.1:${port}`,
   };
 }
 
