@@ -24,3 +24,24 @@ test.each([
   rmSync(join(root, 'packages'), { recursive: true });
   expect(outside.takeChanged()).toEqual([join(root, 'packages/dist/same.js')]);
 });
+
+test('a synth that stamps a source with new text does not start synths forever', () => {
+  const root = projectFolder({
+    'stamp.ts': '',
+    'api.ts': '',
+    'infra/cdk.out/asset.1/index.js': '// stamp.ts\n// api.ts\n',
+  });
+  using _cwd = vi.spyOn(process, 'cwd').mockReturnValue(join(root, 'infra'));
+  const outside = new OutsideSources(() => undefined);
+  onTestFinished(() => outside.follow([]));
+  outside.follow([join(root, 'infra/cdk.out/asset.1/index.js')]);
+  let synths = 0;
+  function changedAfterSynth(...written: string[]) {
+    for (const file of written) writeFileSync(join(root, file), String(++synths));
+    outside.dropGenerated();
+    return outside.takeChanged();
+  }
+
+  expect([1, 2, 3].map(() => changedAfterSynth('stamp.ts').length)).toEqual([1, 1, 0]);
+  expect(changedAfterSynth('stamp.ts', 'api.ts')).toEqual([join(root, 'api.ts')]);
+});
