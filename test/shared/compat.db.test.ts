@@ -1,5 +1,5 @@
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
-import { withOldRequests } from '../../shared/deprecated/operations.ts';
+import { withOldRequests } from '../../shared/compat/operations.ts';
 import * as postgres from '../../shared/engines/postgres/index.ts';
 import * as sqlserver from '../../shared/engines/sqlserver/index.ts';
 import { LeaseLost, RelayboxError } from '../../shared/index.ts';
