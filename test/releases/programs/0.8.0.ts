@@ -94,6 +94,8 @@ type Query = SqlServerTx['query'];
 export const inferred: Query = async (text, values) => ({ rows: values.map((value) => ({ text, value })) });
 export const annotated: Query = async (text: string, values: unknown[]) => ({ rows: [{ text, values }] });
 export const forwarded: Query = (...args) => inferred(...args);
+declare const send: (text: string, values: unknown[]) => ReturnType<Query>;
+export const passedOn: Query = (...args) => send(...args);
 export const countValues = (...[, values]: Parameters<Query>): number => values.length;
 
 // A catalogue is a record with names as its keys.
