@@ -35,7 +35,7 @@ test('relaybox local keeps its functions after `cdk ls`, and follows sources out
   const answer = async () => (await fetch(`${http}/invoke/Api`, { method: 'POST', body: '{}' })).json();
 
   synth({ 'aws:cdk:bundling-stacks': [] });
-  await run.says(/without bundling Api|Reloaded/);
+  await run.says(/keep their previous version: Api.*Reloaded/s);
   expect(await answer()).toBe('first');
 
   writeFileSync(join(root, 'services/api.ts'), "export { handler } from '../packages/word.ts';");
