@@ -1,5 +1,6 @@
 /** A URL in AWS's form, for the account that only emulators have. */
 const EMULATED_QUEUE = /^https:\/\/sqs\.[a-z-]+-\d+\.[^/:]+\/000000000000\//;
+const AWS_FORM = /^https:\/\/sqs\.[a-z-]+-\d+\./;
 const AWS_HOST = /^https:\/\/[^/]+\.(?:amazonaws|amazonwebservices|aws)[.:/]/;
 
 /**
@@ -17,5 +18,5 @@ export function emulatorOf(queueUrl: string): string | undefined {
 /** LocalStack accepts any account, and puts its own host name in place of AWS's domain. */
 function builtInLocalStack(queueUrl: string): boolean {
   if (!process.env['LOCALSTACK_HOSTNAME']) return false;
-  return queueUrl.startsWith('https://') && !AWS_HOST.test(queueUrl);
+  return AWS_FORM.test(queueUrl) && !AWS_HOST.test(queueUrl);
 }

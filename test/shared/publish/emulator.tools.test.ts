@@ -65,6 +65,10 @@ describe.each([
     expect(await wake(EMULATED)).toEqual(['AWS_ENDPOINT_URL']);
   });
 
+  test('keeps the URL of a queue on another server with TLS', async () => {
+    expect(await wake('https://queues.localhost:9324/000000000000')).toEqual(['queues.localhost']);
+  });
+
   test('prefers the endpoint for SQS', async () => {
     expect(await wake(EMULATED, await serve('SQS'))).toEqual(['SQS']);
   });
