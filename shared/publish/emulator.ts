@@ -17,6 +17,8 @@ export function emulatorOf(queueUrl: string): string | undefined {
 
 /** LocalStack accepts any account, and puts its own host name in place of AWS's domain. */
 function builtInLocalStack(queueUrl: string): boolean {
-  if (!process.env['LOCALSTACK_HOSTNAME']) return false;
+  const host = process.env['LOCALSTACK_HOSTNAME'];
+  if (!host) return false;
+  if (queueUrl.startsWith(`https://${host}:`) || queueUrl.startsWith(`https://${host}/`)) return true;
   return AWS_FORM.test(queueUrl) && !AWS_HOST.test(queueUrl);
 }

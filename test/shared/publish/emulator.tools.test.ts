@@ -93,6 +93,11 @@ test("LocalStack's other accounts get their wakes too", async () => {
   expect(await wake('https://sqs.us-east-1.localstack.test/111122223333')).toEqual(['AWS_ENDPOINT_URL']);
 });
 
+test("a queue on LocalStack's own host is woken through its endpoint", async () => {
+  vi.stubEnv('LOCALSTACK_HOSTNAME', '127.0.0.1');
+  expect(await wake('https://127.0.0.1/000000000000')).toEqual(['AWS_ENDPOINT_URL']);
+});
+
 test("one relay reaches both an emulator's queue and a real one", async () => {
   const queue = (prefix: string) => ({ type: 'sqs', url: `${prefix}/orders`, fifo: false }) as const;
   const destinations = await makeDestinations({ a: queue(EMULATED), b: queue(REAL) }, { source: 'shop' });
