@@ -9,6 +9,7 @@ import {
 } from '../../shared/lambda/postgres/index.ts';
 import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { lambdaContext, sqsEvent } from '../../shared/testing/events.ts';
+import { patience } from './patience.ts';
 
 type Work = (tools: Pick<HandlerContext, 'tx' | 'outbox'>) => Promise<unknown>;
 
@@ -22,7 +23,7 @@ export function entries(url: string): { readonly name: string; run(work: Work): 
         const handler = middy()
           .use(transactional({ settings }))
           .handler((_, { relaybox }) => work(relaybox));
-        return handler({}, lambdaContext()).then(
+        return handler({}, lambdaContext({ timeoutSeconds: patience.testTimeout / 1000 })).then(
           () => true,
           () => false,
         );
