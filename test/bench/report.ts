@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
-import { availableParallelism } from 'node:os';
 import type { Counts } from '../../scripts/cost/counts.ts';
 
 const root = new URL('../../', import.meta.url);
@@ -17,19 +16,20 @@ const tables = {
   costs: 'Measured',
 } as const;
 
-/** These rates stand in the manual instead. */
-const forUsers = new Set([
-  '`inboxHandler`',
-  '`sqsConsumer`, 100 records an invocation',
-  'Plain transactions, with a deduplicating insert',
-  'Plain transactions, without deduplication',
-  '`inboxBatchHandler`, one statement per batch',
-  'pg-boss, one statement per batch',
-  'Relay to SQS (10 ms a call)',
-]);
+export type Table = keyof typeof tables;
 
-/** The table `trips` stands in the manual. */
-export type Table = keyof typeof tables | 'trips';
+/** The names that several tables share. */
+export const PG_BOSS = 'pg-boss, transactional';
+export const GRAPHILE = 'graphile-worker, writes once';
+export const GRAPHILE_TWICE = 'graphile-worker, can write twice';
+export const SINGLE = 'Single messages';
+
+/** How a contender handled one backlog. */
+export interface Speed {
+  readonly perSecond: number;
+  /** Round trips for each message. */
+  readonly trips: number;
+}
 
 export interface Goal {
   readonly name: string;
@@ -75,8 +75,17 @@ export interface BurstResult {
 
 export type BurstRow = Burst & BurstResult;
 
+/** A contender's medians in a backlog. */
+export interface RaceRow extends Speed {
+  readonly work: string;
+  readonly name: string;
+  /** Relaybox's rate, divided by this contender's. */
+  readonly ratio: number;
+}
+
 /** The time from a commit until a host delivers its message. */
 export interface Latency {
+  readonly table: 'alone' | 'uneven' | 'hosts';
   readonly name: string;
   readonly network: string;
   readonly p50Ms: number;
@@ -91,6 +100,7 @@ export interface Report {
   readonly burdens: readonly Burden[];
   readonly bursts: readonly BurstRow[];
   readonly latencies: readonly Latency[];
+  readonly races: readonly RaceRow[];
   /** Undefined unless the everyday scenario ran. */
   readonly counts: Counts | undefined;
   /** The scenarios that threw. */
@@ -105,33 +115,29 @@ export function shown(value: number, digits = 3): string {
 
 /** Replaces every measured figure in the docs. */
 export async function writeDocs(report: Report): Promise<void> {
-  const { setup, goals, counts } = report;
-  const trips = report.figures.filter(({ table }) => table === 'trips');
-  const figures = report.figures.filter(({ table }) => table !== 'trips');
-  const others = figures.filter(({ name }) => !forUsers.has(name));
+  const { setup, goals, figures, races, latencies, counts } = report;
   const blocks = Object.entries(tables).map(([name, heading]) => [
     name,
     figureTable(
       heading,
-      others.filter(({ table }) => table === name),
+      figures.filter(({ table }) => table === name),
     ),
   ]);
+  const times = (name: Latency['table']) => latencies.filter(({ table }) => table === name);
   await fill(SCORECARD, {
     goals: ['| What | Measured | Goal | Result |', '|---|--:|--:|---|', ...goals.map(goalRow)],
+    hosts: latencyTable('From the commit', times('hosts')),
     ...Object.fromEntries(blocks),
   });
   await fill(MANUAL, {
     setup: [setup],
-    latency: latencyTable(report.latencies),
-    trips: figureTable('Round trips for each message', trips),
-    rates: figureTable(
-      tables.handling,
-      figures.filter(({ name }) => forUsers.has(name)),
-    ),
+    backlog: raceTable(races),
+    alone: aloneTable(times('alone')),
+    uneven: latencyTable('Wait for a start', times('uneven')),
   });
   await writeBurdens(report);
   await writeBursts(report);
-  await fill('README.md', { headlines: [headline(figures)] });
+  await fill('README.md', { headlines: [headline(races, times('alone'))] });
   if (counts) await writeCounts(counts);
 }
 
@@ -168,21 +174,50 @@ function goalRow({ name, value, is, goal, met }: Goal): string {
   return `| ${name} | ${measured} | ${is === 'at least' ? '≥' : '≤'} ${goal} | ${met ? 'met' : '**missed**'} |`;
 }
 
-function headline(figures: readonly Figure[]): string {
-  const rate = (name: string) =>
-    shown(figures.find((figure) => figure.name === name)?.value ?? assert.fail(name));
-  const [single, batches] = [rate('`inboxHandler`'), rate('`inboxBatchHandler`, one statement per batch')];
+function headline(races: readonly RaceRow[], alone: readonly Latency[]): string {
+  const single = (name: string) =>
+    races.find((row) => row.work === SINGLE && row.name === name) ?? assert.fail(name);
+  const rate = (name: string) => shown(single(name).ratio, 2);
+  const peer =
+    alone.find((row) => row.name === GRAPHILE && row.network === 'simulated') ?? assert.fail(GRAPHILE);
   return (
-    `With a backlog, one handler instance processes ${single} messages a second, or ${batches} in batches, ` +
-    `on ${availableParallelism()} cores and a simulated network ([method and all figures](${MANUAL})).`
+    `In a backlog, a message that writes one row takes ${shown(single('`inboxHandler`').trips, 2)} round trips to the database. ` +
+    `With the same guarantee and a simulated network, Relaybox has ${rate(PG_BOSS)} times the rate of pg-boss, and ${rate(GRAPHILE)} times that of graphile-worker. ` +
+    `One message alone takes ${shown(timeAgainst(peer, alone), 2)} times as long as with graphile-worker. ` +
+    `If a job may write twice, graphile-worker has ${shown(1 / single(GRAPHILE_TWICE).ratio, 2)} times our rate. ` +
+    `[Speed](${MANUAL}) has the method and all figures.`
   );
 }
 
-function latencyTable(latencies: readonly Latency[]): string[] {
+function raceTable(races: readonly RaceRow[]): string[] {
+  const rows = races.map(({ work, name, ratio, trips, perSecond }, n) => {
+    const [group, against] = races[n - 1]?.work === work ? ['', ratio.toFixed(2)] : [work, ''];
+    return `| ${group} | ${name} | ${against} | ${trips.toFixed(2)} | ${shown(perSecond)} |`;
+  });
+  const head = '| Work | Worker | Ratio | Round trips for each message | Messages a second |';
+  return [head, '|---|---|--:|--:|--:|', ...rows];
+}
+
+/** Relaybox's median, divided by the peer's. Relaybox has the first row of each network. */
+function timeAgainst(peer: Latency, all: readonly Latency[]): number {
+  return (all.find(({ network }) => network === peer.network) ?? peer).p50Ms / peer.p50Ms;
+}
+
+function aloneTable(alone: readonly Latency[]): string[] {
+  const rows = alone.map((row, n) => {
+    const { network, name, p50Ms, p99Ms } = row;
+    const [group, against] =
+      alone[n - 1]?.network === network ? ['', timeAgainst(row, alone).toFixed(2)] : [network, ''];
+    return `| ${group} | ${name} | ${against} | ${shown(p50Ms, 2)} | ${shown(p99Ms, 2)} |`;
+  });
+  return ['| Network | Worker | Ratio | p50, ms | p99, ms |', '|---|---|--:|--:|--:|', ...rows];
+}
+
+function latencyTable(heading: string, latencies: readonly Latency[]): string[] {
   const rows = latencies.map(
-    ({ name, network, p50Ms, p99Ms }) => `| ${name} | ${network} | ${shown(p50Ms, 2)} | ${shown(p99Ms, 2)} |`,
+    ({ name, network, p50Ms, p99Ms }) => `| ${name} | ${network} | ${shown(p50Ms, 2)} | ${shown(p99Ms)} |`,
   );
-  return ['| From the commit | Network | p50, ms | p99, ms |', '|---|---|--:|--:|', ...rows];
+  return [`| ${heading} | Network | p50, ms | p99, ms |`, '|---|---|--:|--:|', ...rows];
 }
 
 function figureTable(heading: string, figures: readonly Figure[]): string[] {

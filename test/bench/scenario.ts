@@ -1,6 +1,6 @@
 import pg from 'pg';
 import type { Counts } from '../../scripts/cost/counts.ts';
-import type { Burden, BurstRow, Table } from './report.ts';
+import type { Burden, BurstRow, Latency, RaceRow, Speed, Table } from './report.ts';
 
 /** Every file in `scenarios/` exports one of these as `scenario`. The file's name is what `--only` takes. */
 export type Scenario = (bench: Bench) => Promise<void>;
@@ -30,6 +30,11 @@ export interface Bench {
     rounds: number,
     contenders: Readonly<Record<Name, () => Promise<number>>>,
   ): Promise<Record<Name, number[]>>;
+  /** Compares contenders in five rounds, and adds them to the table of backlogs. The first is Relaybox. */
+  race<Name extends string>(
+    work: string,
+    contenders: Readonly<Record<Name, () => Promise<Speed>>>,
+  ): Promise<Record<Name, RaceRow>>;
   /** Adds a row for each name to a table of the docs, with the median of its samples. */
   record(table: Table, samples: Readonly<Record<string, readonly number[]>>, unit?: string): void;
   /** Records the counts that the everyday table and the cost estimate are made from. */
@@ -38,8 +43,8 @@ export interface Bench {
   burden(row: Burden): void;
   /** Adds a row to the table of bursts. */
   burst(row: BurstRow): void;
-  /** Adds a row to the table of latencies on hosts, with the median and the 99th percentile of its samples. */
-  latency(name: string, network: string, samplesMs: readonly number[]): void;
+  /** Adds a row to a table of latencies on hosts, with the median and the 99th percentile of its samples. */
+  latency(table: Latency['table'], name: string, network: string, samplesMs: readonly number[]): void;
   /** Records a goal, which fails the run if it is missed. */
   goal(name: string, value: number, is: 'at least' | 'at most', goal: number): void;
 }
@@ -100,6 +105,16 @@ export async function elapsedMs(work: () => Promise<unknown>): Promise<number> {
 /** The rate of `work`, which handles `count` items. */
 export async function perSecond(count: number, work: () => Promise<unknown>): Promise<number> {
   return (count * 1000) / (await elapsedMs(work));
+}
+
+/** The rate and the round trips of `work`, which handles `count` messages. */
+export async function speedOf(
+  { network }: Bench,
+  count: number,
+  work: () => Promise<unknown>,
+): Promise<Speed> {
+  const before = network.trips();
+  return { perSecond: await perSecond(count, work), trips: (network.trips() - before) / count };
 }
 
 /** The payload of every scenario: about 400 bytes as JSON. */

@@ -6,7 +6,7 @@ export interface Numbered {
   readonly n: number;
 }
 
-type Query = (text: string, values: unknown[]) => Promise<unknown>;
+export type Query = (text: string, values: unknown[]) => Promise<unknown>;
 
 /** The work of a handler: one row for each message. */
 export type Work = (query: Query, numbers: readonly number[]) => Promise<unknown>;

@@ -1,8 +1,9 @@
 import { EventEmitter } from 'node:events';
-import { Logger, run, runMigrations, type WorkerEvents } from 'graphile-worker';
+import { run, runMigrations, type WorkerEvents } from 'graphile-worker';
 import { PgBoss } from 'pg-boss';
 import { type Bench, payload, poolFor } from '../scenario.ts';
 import { BATCH, type Drainer, loops } from './backlog.ts';
+import { QUIET } from './graphile-job.ts';
 import { NO_BACKGROUND_WORK } from './pg-boss-options.ts';
 
 /** pg-boss with all its background work off. It keeps its connections between rounds, as Relaybox does. */
@@ -39,7 +40,7 @@ export async function pgBoss(bench: Bench): Promise<Drainer> {
 export async function graphileWorker(bench: Bench): Promise<Drainer> {
   const connectionString = await bench.database({ empty: true });
   const admin = poolFor(bench, connectionString);
-  const options = { connectionString, logger: new Logger(() => () => {}) };
+  const options = { connectionString, ...QUIET };
   await runMigrations(options);
   let stopped: Promise<void> | undefined;
   bench.defer(() => stopped);
@@ -62,8 +63,6 @@ export async function graphileWorker(bench: Bench): Promise<Drainer> {
         ...options,
         events: (new EventEmitter() as WorkerEvents).once('pool:create', () => restartClock?.()),
         concurrency: 24,
-        noHandleSignals: true,
-        parsedCronItems: [],
         taskList: { publish: () => (++done === messages ? resolve() : undefined) },
         preset: { worker: { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 } },
       });

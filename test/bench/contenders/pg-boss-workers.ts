@@ -1,18 +1,22 @@
-import { type Bench, chunks, payload, perSecond, poolFor, tidy, upTo } from '../scenario.ts';
+import type { Speed } from '../report.ts';
+import { type Bench, chunks, payload, poolFor, speedOf, tidy, upTo } from '../scenario.ts';
 import { checkEffects, createEffects, type Numbered, type Work } from './effects.ts';
-import { BATCH_SIZE, CONNECTIONS } from './handlers.ts';
+import { CONNECTIONS } from './handlers.ts';
 import { startPgBoss } from './peers.ts';
 
-const options = {
-  transactional: true,
-  batchSize: BATCH_SIZE,
-  localConcurrency: CONNECTIONS,
-  burstWhenBatchFull: true,
-  pollingIntervalSeconds: 0.5,
-} as const;
-
-/** A contender: pg-boss's transactional workers, over the network. It returns messages per second. */
-export async function pgBossRate(bench: Bench, work: Work, messages: number): Promise<() => Promise<number>> {
+/** A contender: pg-boss's transactional workers, over the network. */
+export async function pgBossSpeed(
+  bench: Bench,
+  batchSize: number,
+  work: Work,
+  messages: number,
+): Promise<() => Promise<Speed>> {
+  const options = {
+    transactional: true,
+    batchSize,
+    burstWhenBatchFull: true,
+    pollingIntervalSeconds: 0.5,
+  } as const;
   const url = await bench.database({ empty: true });
   const admin = poolFor(bench, url);
   await createEffects(admin);
@@ -25,25 +29,28 @@ export async function pgBossRate(bench: Bench, work: Work, messages: number): Pr
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     let left = count;
     boss.removeAllListeners('error').on('error', reject);
-    boss
-      .work<Numbered, void, typeof options>('orders', options, async (jobs, tx) => {
+    async function startWorker(): Promise<void> {
+      const worker = await boss.work<Numbered, void, typeof options>('orders', options, async (jobs, tx) => {
+        // It ignores `burstWhenBatchFull` for single jobs, and would wait for its next poll after each.
+        if (batchSize === 1) boss.notifyWorker(worker);
         const numbers = jobs.map(({ data }) => data.n);
         await work((text, values) => tx.executeSql(text, values), numbers).catch(reject);
         left -= jobs.length;
         if (left <= 0) resolve();
-      })
-      .catch(reject);
+      });
+    }
+    Promise.all(upTo(CONNECTIONS).map(startWorker)).catch(reject);
     return promise;
   }
 
-  async function drain(count: number): Promise<number> {
+  async function drain(count: number): Promise<Speed> {
     const jobs = upTo(count).map((n) => ({ data: { ...payload, n } }));
     for (const some of chunks(jobs, 2_000)) await boss.insert('orders', some);
     await tidy(admin);
-    const rate = await perSecond(count, () => untilLastHandlerReturns(count));
+    const speed = await speedOf(bench, count, () => untilLastHandlerReturns(count));
     await boss.offWork('orders', { wait: true });
     await checkEffects(admin, upTo(count));
-    return rate;
+    return speed;
   }
 
   await drain(messages / 10);

@@ -1,6 +1,7 @@
 // Each of these deploys a route, so each needs a thread of its own: call it through `inThread`.
-import { hash } from 'node:crypto';
+
 import type { Route, Usage } from '../../../scripts/cost/counts.ts';
+import { poissonMs } from '../arrival.ts';
 import type { Burst, BurstResult } from '../report.ts';
 import { logPosition, upTo } from '../scenario.ts';
 import { deploy } from './deployment.ts';
@@ -95,14 +96,8 @@ export async function sweepLogBytes(url: string): Promise<number> {
   return Math.max(...bytes);
 }
 
-/** The times of a Poisson process, in whole milliseconds. They are the same on every route and in every run. */
 function arrivals([rate, messages]: Load): number[] {
-  let ms = REST_MS;
-  return upTo(messages).map((n) => {
-    const uniform = hash('sha256', `${rate} ${n}`, 'buffer').readUInt32BE() / 2 ** 32;
-    ms -= (Math.log(1 - uniform) * 1000) / rate;
-    return Math.round(ms);
-  });
+  return poissonMs(rate, messages).map((ms) => REST_MS + ms);
 }
 
 function every(ms: number, count: number): number[] {

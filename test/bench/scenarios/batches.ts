@@ -1,8 +1,9 @@
 import { statementPerBatch, statementPerMessage } from '../contenders/effects.ts';
-import { batchHandler } from '../contenders/handlers.ts';
+import { BATCH_SIZE, batchHandler } from '../contenders/handlers.ts';
 import { benchInbox } from '../contenders/inbox.ts';
-import { pgBossRate } from '../contenders/pg-boss-workers.ts';
-import { ratio, type Scenario } from '../scenario.ts';
+import { pgBossSpeed } from '../contenders/pg-boss-workers.ts';
+import { PG_BOSS } from '../report.ts';
+import type { Scenario } from '../scenario.ts';
 
 /** `inboxBatchHandler` beside pg-boss's transactional workers. Each backlog takes a few seconds. */
 export const scenario: Scenario = async (bench) => {
@@ -10,13 +11,12 @@ export const scenario: Scenario = async (bench) => {
     ['batch', statementPerBatch, bench.size(20_000), 1.3],
     ['message', statementPerMessage, bench.size(4_000), 0.95],
   ] as const) {
-    const { settings, rateOf } = await benchInbox(bench);
-    const { relaybox, pgBoss } = await bench.compare(5, {
-      relaybox: await rateOf(batchHandler({ settings }, work), messages),
-      pgBoss: await pgBossRate(bench, work, messages),
-    });
+    const { settings, speedWith } = await benchInbox(bench);
     const how = `one statement per ${per}`;
-    bench.goal(`Batch handler, ${how}, against pg-boss`, ratio(relaybox, pgBoss), 'at least', goal);
-    bench.record('handling', { [`\`inboxBatchHandler\`, ${how}`]: relaybox, [`pg-boss, ${how}`]: pgBoss });
+    const rows = await bench.race(`Batches, ${how}`, {
+      '`inboxBatchHandler`': await speedWith(batchHandler({ settings }, work), messages),
+      [PG_BOSS]: await pgBossSpeed(bench, BATCH_SIZE, work, messages),
+    });
+    bench.goal(`Batch handler, ${how}, against pg-boss`, rows[PG_BOSS].ratio, 'at least', goal);
   }
 };
