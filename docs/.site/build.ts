@@ -58,12 +58,19 @@ function writeExportsPage(): void {
   const sections = readFileSync('../exports.md', 'utf8').split(/^(?=## )/m);
   const linked = sections.map((section) => {
     const entry = /^## (\S+)/.exec(section)?.[1];
-    return section.replace(/\[`(\w+)`\]\(\.\.\/[^)]+\)/g, (_, name) => {
+    return section.replace(/\[`(\w+)`\]\((\.\.\/[^)]+)\)/g, (_, name, source) => {
+      if (isFromAnotherPackage(name, source)) return `\`${name}\``;
       const page = `api/${entry}.md`;
       return `[\`${name}\`](${page}#${anchorOf(page, name)})`;
     });
   });
   writePage('exports.md', linked.join(''));
+}
+
+/** TypeDoc writes no section for such a type, so there is nothing to link to. */
+function isFromAnotherPackage(name: string, source: string): boolean {
+  const reExport = new RegExp(`^export type \\{[^}]*\\b${name}\\b[^}]*\\} from '[^.]`, 'm');
+  return reExport.test(readFileSync(join('..', source), 'utf8'));
 }
 
 /** TypeDoc numbers the anchors of names that repeat, and writes each anchor above its heading. */
