@@ -7,19 +7,17 @@ import { outboxRow } from '../../shared/store-suite/outbox/harness.ts';
 import { sqsEvent } from '../../shared/testing/index.ts';
 import { entriesOf } from '../releases/entries.ts';
 
-// The contract mostly waits, so the releases run side by side. The tests of one release take turns.
-const inTurn = { concurrent: false };
-
-describe.concurrent.each(inject('builds'))(
+// The releases take turns, because one case computes for seconds, and would use up the leases of the others.
+describe.each(inject('builds'))(
   'the in-memory stores of $version keep today’s contract',
   async ({ folder }) => {
     const entries = new Map(entriesOf(folder).map(({ specifier, module }) => [specifier, module]));
     const suite = entries.get('relaybox/store-suite') ?? entries.get('relaybox/testing');
     const { memoryOutbox, memoryInbox } = await import(join(folder, `dist/${suite}.js`));
     for (const { name, run } of [...outboxStoreContract(memoryOutbox), ...inboxStoreContract(memoryInbox)])
-      it(name, inTurn, run);
+      it(name, run);
 
-    it('and carry a message the whole way, across an outage', inTurn, async ({ expect }) => {
+    it('and carry a message the whole way, across an outage', async ({ expect }) => {
       const [outbox, { store, effects }] = [await memoryOutbox(), await memoryInbox()];
       const ingest = createIngest({ store, source: 'orders' });
       const email = sqsConsumer({ store, consumer: 'email' }, (_, { tx }) => tx.write('email'));
