@@ -134,9 +134,7 @@ export function claiming(it: DefineCase<FullInboxHarness>): void {
     await ingestNew(store, [...mates.slice(0, 1), killer, ...mates.slice(1)]);
     const attempts: number[] = [];
     let ended = 0;
-    const end = performance.now() + 15_000;
-    while ((await inspect(killer))?.state !== State.Failed) {
-      assert.ok(performance.now() < end, `timed out after attempts ${attempts}`);
+    async function invoke(): Promise<boolean> {
       const result = await claim(store, { leaseMs: 200 });
       ended += result.ended;
       const killed = result.messages.find((m) => m.externalMessageId === killer.externalMessageId);
@@ -146,9 +144,10 @@ export function claiming(it: DefineCase<FullInboxHarness>): void {
         await sleep(210);
       } else {
         for (const message of result.messages) await tryHandle(harness, message);
-        await sleep(20);
       }
+      return (await inspect(killer))?.state === State.Failed;
     }
+    await until('the message is Failed', invoke, 15_000);
     assert.equal(ended, 1);
     assert.deepEqual(attempts, [1, 2, 3]);
     assert.match((await inspect(killer))?.lastError ?? '', /lease/);
