@@ -1,5 +1,5 @@
 /** Makes up for what LocalStack lacks. An emulator that has these features does the work twice, which is harmless. */
-import { Annotations, type Duration, Stack } from 'aws-cdk-lib';
+import { Annotations, type Duration, Lazy, Stack } from 'aws-cdk-lib';
 import { CfnRule, type CfnRuleProps } from 'aws-cdk-lib/aws-events';
 import * as lambda from 'aws-cdk-lib/aws-lambda';
 import type { CfnSchedule, Schedule } from 'aws-cdk-lib/aws-scheduler';
@@ -31,14 +31,34 @@ export function sweepByRule(scope: Construct, schedule: Schedule, interval: Dura
  * LocalStack's free edition skips the trigger, which is a custom resource. But it sends an event when a parameter
  * changes, so a parameter holds the function's version. The deployment does not wait for this migration.
  */
-export function migrateByRule(scope: Construct, fn: lambda.Function, trigger: Construct): void {
+export function migrateByRule(
+  scope: Construct,
+  fn: lambda.Function,
+  trigger: Construct,
+  first: () => lambda.Function,
+): void {
   const name = `relaybox-migration-${fn.stack.stackName}-${scope.node.addr}`;
   const eventPattern = { source: ['aws.ssm'], detail: { name: [name], operation: ['Create', 'Update'] } };
-  const permission = invokeByRule(scope, { eventPattern }, { id: 'Migrate', arn: fn.functionArn });
+  const permission = invokeByRule(scope, { eventPattern }, { id: 'Migrate', arn: arnOf(first) });
   const value = fn.currentVersion.functionArn;
   const parameter = new CfnParameter(scope, 'Deployed', { name, type: 'String', value });
   // The trigger comes after everything that the migration needs.
   parameter.node.addDependency(permission, trigger);
+}
+
+/** Keeps the migrations in order without their triggers: once the rule has started the first, each success starts the next. */
+export function invokeAfter(scope: Construct, fn: lambda.Function, next: () => lambda.Function): Construct {
+  return new lambda.CfnEventInvokeConfig(scope, 'Next', {
+    functionName: fn.functionName,
+    qualifier: '$LATEST',
+    maximumRetryAttempts: 0,
+    destinationConfig: { onSuccess: { destination: arnOf(next) } },
+  });
+}
+
+/** A later `addMigration` can change which function it is. */
+function arnOf(fn: () => lambda.Function): string {
+  return Lazy.uncachedString({ produce: () => fn().functionArn });
 }
 
 function invokeByRule(

@@ -1,6 +1,7 @@
-import { Annotations } from 'aws-cdk-lib';
+import { Annotations, CfnResource, Stack } from 'aws-cdk-lib';
 import * as lambda from 'aws-cdk-lib/aws-lambda';
-import { flatten } from '../facts/template.ts';
+import type { IConstruct } from 'constructs';
+import { at, flatten, rendered } from '../facts/template.ts';
 import type { Login } from './database.ts';
 
 /** What the connection budget needs to know about a producer. These options do not limit the function. */
@@ -53,6 +54,33 @@ export function warnOfMissingRole(fn: lambda.IFunction, queueArns: readonly stri
       ? `secretsmanager:GetSecretValue on ${login.secret.secretArn}`
       : `rds-db:connect as ${login.iamUser}`,
   ]);
+}
+
+/** All triggers of a stack share one provider, whose role names their functions. So none of those can wait for a trigger. */
+export function warnOfTriggerCycle(fn: lambda.IFunction, migration: IConstruct | undefined): void {
+  if (migration === undefined || !(fn instanceof lambda.Function) || Stack.of(migration) !== fn.stack) return;
+  // The trigger may be created after this call.
+  fn.node.addValidation({
+    validate() {
+      if (!runsAsTrigger(fn)) return [];
+      Annotations.of(fn).addWarningV2(
+        'relaybox:trigger-cycle',
+        `This stack cannot deploy, because \`grantProduce\` on ${fn.node.path} makes a circular dependency. A CDK trigger runs that function, so it cannot wait for Relaybox's own trigger. Replace the function and its trigger with \`relaybox.addMigration\`.`,
+      );
+      return [];
+    },
+  });
+}
+
+function runsAsTrigger(fn: lambda.Function): boolean {
+  // Reading `currentVersion` would create one.
+  if (fn.node.tryFindChild('CurrentVersion') === undefined) return false;
+  const version = JSON.stringify(fn.stack.resolve(fn.currentVersion.functionArn));
+  return fn.stack.node
+    .findAll()
+    .filter(CfnResource.isCfnResource)
+    .filter(({ cfnResourceType, stack }) => cfnResourceType === 'Custom::Trigger' && stack === fn.stack)
+    .some((trigger) => JSON.stringify(at(rendered(trigger), 'Properties', 'HandlerArn')) === version);
 }
 
 function warn(fn: lambda.IFunction, id: string, problem: string, items: readonly string[]): void {

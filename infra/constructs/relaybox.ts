@@ -28,6 +28,7 @@ import { Logins } from './logins.ts';
 import { Maintain } from './maintain.ts';
 import { Migration } from './migration.ts';
 import { Network } from './network.ts';
+import { type OwnMigrationProps, OwnMigrations } from './own-migrations.ts';
 import {
   type ProduceOptions,
   type Producer,
@@ -35,6 +36,7 @@ import {
   warnOfImportedFunction,
   warnOfMissingRole,
   warnOfQualifiedFunction,
+  warnOfTriggerCycle,
 } from './producer.ts';
 import { Relay } from './relay.ts';
 import type { RelayboxProps } from './relaybox-props.ts';
@@ -85,6 +87,7 @@ export class Relaybox extends Construct {
   readonly #props: RelayboxProps;
   readonly #common: Common;
   readonly #replaced: ReplacedQueues;
+  readonly #ownMigrations: OwnMigrations;
   readonly #wakes = new HandlerWakes(this);
 
   constructor(scope: Construct, id: string, given: RelayboxProps) {
@@ -100,6 +103,7 @@ export class Relaybox extends Construct {
     shareWithParts({ ...this.#common, wakes: this.#wakes });
     this.migration = this.createMigration(props);
     this.#replaced = new ReplacedQueues(this.migration);
+    this.#ownMigrations = new OwnMigrations(this.migration, this.#common);
     this.relay = this.createRelay(props);
     this.migration.before(this.relay.function);
     this.maintain = this.createMaintain(props);
@@ -148,10 +152,16 @@ export class Relaybox extends Construct {
     return consumer;
   }
 
+  /** Adds a function that migrates your own tables. A deployment runs it before it updates the functions that use them. */
+  addMigration(id: string, props: OwnMigrationProps): lambda.Function {
+    return this.#ownMigrations.add(this, id, props);
+  }
+
   /** Lets your function add messages. It gets the database, the wake queues and the list of destinations. */
   grantProduce(fn: lambda.IFunction, options: ProduceOptions = {}): void {
-    // Handlers and consumers can produce already, and must keep their own login.
+    // Handlers, consumers and migrations can produce already, and must keep their own login.
     if ([...this.handlers, ...this.consumers].some((each) => each.function === fn)) return;
+    if (this.#ownMigrations.has(fn)) return;
     const behind = unqualified(fn);
     if (fn instanceof lambda.Function) configure(fn, this.environmentOfProducers);
     else if (behind) warnOfQualifiedFunction(fn, behind);
@@ -163,6 +173,7 @@ export class Relaybox extends Construct {
       this.#grantAdding(fn);
     }
     this.migration.before(fn);
+    warnOfTriggerCycle(fn, this.migration.trigger);
     this.network.connect(fn);
     this.producers.push({ ...options, function: fn });
   }
