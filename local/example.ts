@@ -28,7 +28,8 @@ export function exampleApp(sqsUrl: string, options: ExampleOptions = {}): App {
   return {
     functions: functions(sqsUrl, options),
     databases: [{ name: 'app', services: [], functions: [] }],
-    atDeploy: ['migrate'],
+    migrations: ['migrate'],
+    atDeploy: [],
     queues: [
       { name: 'relay-wake' },
       { name: 'invoice-wake' },

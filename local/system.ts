@@ -21,6 +21,8 @@ export interface Platform extends Brokers {
 export interface SystemOptions extends HostOptions {
   /** @default a free one */
   readonly httpPort?: number;
+  /** Runs between the app's migrations and its CDK triggers. */
+  readonly afterMigrations?: () => Promise<void>;
   /** Hooks into the deliveries from a queue, by the queue's name. */
   readonly deliveries?: Readonly<Record<string, Pick<QueueTriggerOptions, 'repeat' | 'onDelivery'>>>;
 }
@@ -50,6 +52,8 @@ export async function deploy<On extends Platform>(
   );
   const wiring = { cleanup, brokers: platform, host };
   await provision(wiring, app);
+  for (const name of app.migrations) await host.invoke(name, {});
+  await options.afterMigrations?.();
   for (const name of app.atDeploy) await host.invoke(name, {});
 
   const wakeQueues = wakeQueuesOf(app);

@@ -10,8 +10,8 @@ import {
   openDatabase,
   query,
 } from './database.ts';
-import { pathsFor, readMigrationPaths } from './migration-paths.ts';
-import { migrate } from './migrations.ts';
+import { type MigratedFolder, pathsFor, readMigrationPaths } from './migration-paths.ts';
+import { migrate, type Postponed } from './migrations.ts';
 
 /** A database of the app, and where it is on this machine. */
 export interface LocalDatabase extends AppDatabase {
@@ -40,6 +40,7 @@ export class AppDatabases {
   readonly #cleanup: Cleanup;
   readonly #options: AppDatabasesOptions;
   readonly #migrated = new Set<string>();
+  readonly #postponed: Postponed[] = [];
   #opened: readonly LocalDatabase[] = [];
   #main: Promise<string> | undefined;
 
@@ -49,7 +50,10 @@ export class AppDatabases {
   }
 
   /** Creates the databases that are new, and runs their migration files. */
-  async open(databases: readonly AppDatabase[]): Promise<LocalDatabase[]> {
+  async open(
+    databases: readonly AppDatabase[],
+    migrated: readonly MigratedFolder[] = [],
+  ): Promise<LocalDatabase[]> {
     const { engine, url, migrations, say } = this.#options;
     const paths = readMigrationPaths(migrations, databases);
     this.#main ??= url === undefined ? openDatabase(this.#cleanup, engine) : Promise.resolve(url);
@@ -69,11 +73,18 @@ export class AppDatabases {
     for (const line of leftBehind(main, existing, opened, url !== undefined)) say(line);
     for (const [at, sharing] of Map.groupBy(opened, (database) => database.url)) {
       if (sharing.length > 1) warnOfSharing(sharing);
-      if (!this.#migrated.has(at)) await migrate(at, engine, pathsFor(sharing, paths), say);
+      if (this.#migrated.has(at)) continue;
+      const postponed = await migrate(at, engine, pathsFor(sharing, paths, migrated), say);
+      if (postponed) this.#postponed.push(postponed);
       this.#migrated.add(at);
     }
     this.#opened = opened;
     return opened;
+  }
+
+  /** Runs the files that had to wait for the app's own migrations. */
+  async finish(): Promise<void> {
+    for (const run of this.#postponed.splice(0)) await run();
   }
 
   /** The database before a reload. If the reload has split it, only the first part keeps it. */

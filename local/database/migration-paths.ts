@@ -1,5 +1,6 @@
 /** Says which of the paths in `--migrations` belong to which database. */
-import { existsSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
+import { join, sep } from 'node:path';
 import { UsageError } from '../../shared/core/errors.ts';
 import type { AppDatabase } from './database.ts';
 
@@ -7,6 +8,13 @@ export interface MigrationPath {
   readonly path: string;
   /** A database name, a `source` or a stack. Without one, the path is for every database. */
   readonly owner?: string;
+}
+
+/** A folder that a function of `addMigration` applies. */
+export interface MigratedFolder {
+  /** A path from the directory of the synth. */
+  readonly folder: string;
+  readonly functionName: string;
 }
 
 /**
@@ -32,10 +40,24 @@ export function readMigrationPaths(
   });
 }
 
-/** The paths for these databases, in the order in which they were given. */
-export function pathsFor(databases: readonly AppDatabase[], paths: readonly MigrationPath[]): string[] {
+/** The paths for these databases, in the order in which they were given. What a function of theirs applies is left out. */
+export function pathsFor(
+  databases: readonly AppDatabase[],
+  paths: readonly MigrationPath[],
+  migrated: readonly MigratedFolder[],
+): string[] {
   const names = databases.flatMap(namesOf);
-  return paths.filter(({ owner }) => owner === undefined || names.includes(owner)).map(({ path }) => path);
+  const functions = databases.flatMap((database) => database.functions);
+  const applied = migrated.filter(({ functionName }) => functions.includes(functionName));
+  return paths
+    .filter(({ owner }) => owner === undefined || names.includes(owner))
+    .map(({ path }) => path)
+    .filter((path) => !applied.some(({ folder }) => isIn(folder, path)));
+}
+
+function isIn(folder: string, path: string): boolean {
+  if (!existsSync(folder) || !existsSync(path)) return false;
+  return join(realpathSync(path), sep).startsWith(join(realpathSync(folder), sep));
 }
 
 function namesOf({ name, services }: AppDatabase): string[] {

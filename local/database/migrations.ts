@@ -12,6 +12,8 @@ import { COPY_SEQUENCES, keepingSequences } from './sequences.ts';
 
 /** PostgreSQL's codes for a table, column, schema, function or other object that exists already. */
 const DUPLICATE = ['42P07', '42701', '42P06', '42723', '42710'];
+/** The codes for a table, function or schema that does not exist. */
+const MISSING = ['42P01', '42883', '3F000'];
 const UNIQUE_VIOLATION = '23505';
 const UNDEFINED_OBJECT = '42704';
 /** The code for a statement such as VACUUM, which no transaction may contain. */
@@ -28,16 +30,22 @@ const RESET_SESSION = 'RESET SESSION AUTHORIZATION; RESET ROLE; RESET ALL; DISCA
 const LEAVE_OUT =
   '\nIf one of them must change your data only once, leave it out of --migrations from now on.';
 
+/** Runs the files that are left. */
+export type Postponed = () => Promise<void>;
+
 /**
  * Runs all files if they can be repeated, as a script that resets test data can. Otherwise it runs only the new ones.
  * Unless the database is empty, it first names the files that it runs.
+ *
+ * This comes before the app's migrations, because a file may be a dump or may drop a schema. So a file that needs
+ * `relaybox_add`, or a table of `addMigration`, is postponed with those after it.
  */
 export async function migrate(
   url: string,
   engine: EngineName,
   paths: readonly string[],
   say: (line: string) => void,
-): Promise<void> {
+): Promise<Postponed | undefined> {
   if (paths.length === 0) return;
   // If the database is down, the first file says so.
   const inUse = await hasTables(engine, url).catch(() => false);
@@ -48,7 +56,8 @@ export async function migrate(
   };
   if (engine !== 'postgres') {
     announce('every file runs at every start', paths.flatMap(scriptsAt), LEAVE_OUT);
-    return await runSqlFiles(url, engine, paths);
+    await runSqlFiles(url, engine, paths);
+    return;
   }
   const dialect = await dialectOf(`${engine}:`);
   const entries = paths.flatMap(entriesAt);
@@ -63,10 +72,26 @@ export async function migrate(
     for (const entry of await pendingOf(url, entries)) await record(url, entry);
     return;
   }
-  for (const entry of pending) {
+  const apply = async (entry: (typeof pending)[number]): Promise<void> => {
     await runFile(dialect, url, entry);
     await record(url, entry);
+  };
+  for (const [place, entry] of pending.entries()) {
+    try {
+      await apply(entry);
+    } catch (error) {
+      if (!canWait(error, entry, dialect)) throw error;
+      return async () => {
+        for (const left of pending.slice(place)) await apply(left);
+      };
+    }
   }
+  return undefined;
+}
+
+/** A file of several steps has committed some of them, so it cannot start again. */
+function canWait(error: unknown, { text }: Script, { syntax }: Dialect): boolean {
+  return MISSING.includes(Object(Object(error).cause).code) && stepsOf(withoutBom(text), syntax).length === 1;
 }
 
 async function runFile(dialect: Dialect, url: string, script: Script): Promise<void> {
@@ -143,5 +168,5 @@ function explain(error: Error): never {
   const advice = DUPLICATE.includes(Object(error.cause).code)
     ? '\nThe database has no record that this file has run as it is now. Put a change into a new file. If another tool creates these tables, leave the file out of --migrations.'
     : '';
-  throw new UsageError(errorText(error.message) + advice);
+  throw new UsageError(errorText(error.message) + advice, { cause: error.cause });
 }

@@ -19,9 +19,10 @@ async function project(files: Record<string, string>) {
   };
   write(files);
   const said: string[] = [];
-  const start = (path = folder) => migrate(url, 'postgres', [path], (line) => said.push(line));
+  const begin = (path = folder) => migrate(url, 'postgres', [path], (line) => said.push(line));
+  const start = async (path = folder) => await (await begin(path))?.();
   const prices = async () => (await pool.query('SELECT cents FROM prices')).rows.map(({ cents }) => cents);
-  return { pool, folder, write, start, prices, said };
+  return { pool, folder, write, begin, start, prices, said };
 }
 
 const CREATE = 'CREATE TABLE prices (cents int);\nINSERT INTO prices VALUES (1);';
@@ -183,4 +184,17 @@ test.each([
   await start();
   await start();
   expect(await prices()).toEqual([100]);
+});
+
+test("a file that needs a missing table waits for the app's migrations, with the files after it", async () => {
+  const { begin, pool, prices } = await project({
+    '1.sql': CREATE,
+    '2.sql': 'INSERT INTO prices VALUES (2); INSERT INTO prices SELECT cents FROM offers',
+    '3.sql': 'INSERT INTO prices VALUES (4)',
+  });
+  const postponed = await begin();
+  expect(await prices()).toEqual([1]);
+  await pool.query('CREATE TABLE offers AS SELECT 3 AS cents');
+  await postponed?.();
+  expect(await prices()).toEqual([1, 2, 3, 4]);
 });
