@@ -4,15 +4,15 @@ import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, inject, onTestFinished, test, vi } from 'vitest';
 import { testRelaybox } from '../../shared/testing/index.ts';
-import { extract } from '../support/guides.ts';
+import { extract, startProject } from '../support/guides.ts';
 
 const sqlOf = (page: string) => /^```sql\n(.*?)^```/ms.exec(readFileSync(page, 'utf8'))?.[1] ?? '';
 const tablesSql = sqlOf('docs/start.md');
 
 test("the example tests pass on the start guide's files and an embedded server, and print no logs or metrics", async () => {
-  const cwd = extract('test-your-handlers');
-  for (const page of ['../start', 'run-background-jobs']) cpSync(extract(page), cwd, { recursive: true });
-  writeFileSync(`${cwd}/tables.sql`, tablesSql + sqlOf('docs/guides/run-background-jobs.md'));
+  const cwd = startProject('run-background-jobs');
+  for (const page of ['test-your-handlers', 'run-background-jobs'])
+    cpSync(extract(page), cwd, { recursive: true });
   writeFileSync(`${cwd}/vitest.config.js`, 'export default { test: { globals: true, maxWorkers: 1 } };');
   const vitest = [resolve('node_modules/vitest/vitest.mjs'), 'run', '--no-color'];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, vitest, { cwd });

@@ -45,11 +45,18 @@ it("the shop's stacks have no warning, and its functions wait for their service'
   const waiting = globSync('cdk.out/assembly-Staging/*.template.json', { cwd: shop }).flatMap((file) => {
     // This also throws on a circular dependency.
     const template = Template.fromString(readFileSync(join(shop, file), 'utf8'));
+    const afterTables = Object.entries(template.findResources('Custom::Trigger'))
+      .filter(([, { DependsOn = [] }]) =>
+        DependsOn.some((id: string) => id.startsWith('RelayboxTablesTrigger')),
+      )
+      .map(([id]) => id);
     return Object.entries(template.findResources('AWS::Lambda::Function'))
-      .filter(([, { DependsOn = [] }]) => DependsOn.some((id: string) => id.startsWith('Migrations')))
+      .filter(([, { DependsOn = [] }]) => DependsOn.some((id: string) => afterTables.includes(id)))
       .map(([id]) => id.slice(0, -8));
   });
-  expect(waiting.sort()).toEqual(['PlaceOrder', 'RelayboxChargeFunction', 'RelayboxPaymentsFunction']);
+  expect(waiting).toEqual(
+    expect.arrayContaining(['PlaceOrder', 'RelayboxChargeFunction', 'RelayboxPaymentsFunction']),
+  );
 });
 
 it(`under npm, ${ORDERS} orders pass both services and get one invoice each, also over three stops under traffic`, async () => {

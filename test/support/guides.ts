@@ -26,3 +26,16 @@ export function extract(guide: string): string {
   }
   return folder;
 }
+
+/** The start guide's files, with the migrations that it and these further guides tell the reader to save. */
+export function startProject(...guides: readonly string[]): string {
+  const folder = extract('../start');
+  mkdirSync(`${folder}/migrations`);
+  for (const guide of ['../start', ...guides]) {
+    const page = readFileSync(`docs/guides/${guide}.md`, 'utf8');
+    const [, name, sql = ''] = /`(migrations\/\w+\.sql)`.*?^```sql\n(.*?)^```/ms.exec(page) ?? [];
+    if (name === undefined) throw new Error(`${guide}.md names no migration file.`);
+    writeFileSync(`${folder}/${name}`, sql);
+  }
+  return folder;
+}

@@ -7,7 +7,6 @@ export class BillingStack extends ServiceStack {
     const messageTypes = ['order.placed'];
     super(scope, id, { platform, name: 'billing', receives: { source: 'orders', messageTypes } });
 
-    const charge = this.relaybox.addHandler('Charge', { messageTypes, entry: 'billing/charge.ts' });
-    this.migrations.executeBefore(charge.function);
+    this.relaybox.addHandler('Charge', { messageTypes, entry: 'billing/charge.ts' });
   }
 }

@@ -21,7 +21,6 @@ export class OrdersStack extends ServiceStack {
     placeOrder.addFunctionUrl();
     this.relaybox.grantProduce(placeOrder, { maxConcurrency: 10, connections: 1 });
 
-    const record = this.relaybox.addHandler('Payments', { messageTypes, entry: 'orders/record-payment.ts' });
-    this.migrations.executeBefore(placeOrder, record.function);
+    this.relaybox.addHandler('Payments', { messageTypes, entry: 'orders/record-payment.ts' });
   }
 }
