@@ -1,6 +1,7 @@
 import { UNREADABLE_TYPE } from '../../shared/message/envelope/names.ts';
 import { FilteredSubscription } from './filtered/scenario.ts';
 import { TwoCauses } from './notified/scenario.ts';
+import { OwnTables } from './own-tables/scenario.ts';
 import * as deployments from './scenario/deployments.ts';
 import { BrokenMessages } from './scenario/messages.ts';
 import * as outages from './scenario/outages.ts';
@@ -19,6 +20,7 @@ export function scenario(trial: Trial): Step[] {
   const messages = new BrokenMessages(trial);
   const filtered = new FilteredSubscription(trial);
   const causes = new TwoCauses(trial);
+  const own = new OwnTables(trial);
   const step = (name: string, run: Step['run'], skip: Step['skip'] = {}): Step => ({ name, run, skip });
   const invoiced = (count: number) => () => orders.place(count).then(() => orders.check());
   const handled = (count: number) => () => orders.place(count).then(() => orders.checkInbox());
@@ -83,6 +85,11 @@ export function scenario(trial: Trial): Step[] {
       SECOND_STACK,
     ),
     step('a second deploy of that stack changes nothing', () => shipping.redeploy(trial), SECOND_STACK),
+
+    step('one deploy with addMigration leads to an invoice', () => own.first(), SECOND_STACK),
+    step('a second adds a serial column, and code that needs it', () => own.addColumn(), SECOND_STACK),
+    step("a bad file rolls the third back with the database's error", () => own.badFile(), SECOND_STACK),
+    step('the repaired file deploys', () => own.repair(), SECOND_STACK),
 
     step('deploy a Serverless service and the stack beside it', () => serverless.deploy(trial), SECOND_STACK),
     step("cfn-lint accepts that service's template", () => serverless.checkTemplate(trial), SECOND_STACK),

@@ -1,0 +1,31 @@
+/** A user's stack with `addMigration` and logins. Its arguments are the folder of migrations, and the handler's file. */
+import { fileURLToPath } from 'node:url';
+import { App, CfnOutput, Duration, aws_lambda as lambda, Stack } from 'aws-cdk-lib';
+import { readSettings } from '../../../infra/context.ts';
+import { handlerCode, Relaybox } from '../../../infra/index.ts';
+import { appDatabase } from '../../../infra/stacks/database.ts';
+
+const [folder = '', handler = ''] = process.argv.slice(2);
+const entry = (name: string) => fileURLToPath(new URL(name, import.meta.url));
+const stack = new Stack(new App(), 'Tickets');
+
+const relaybox = new Relaybox(stack, 'Relaybox', {
+  source: 'tickets',
+  database: appDatabase(stack, readSettings(stack.node), undefined),
+  // The first file creates both.
+  logins: { tables: ['tickets.invoices'], roles: ['ticket_sellers'] },
+  tables: { schema: 'tickets_relaybox' },
+  monitoring: { expressions: false },
+  tracing: false,
+});
+relaybox.addHandler('Invoice', { messageType: 'ticket.sold', entry: entry(handler) });
+relaybox.addMigration('Tables', { entry: entry('migrate.ts'), folder });
+
+const sell = new lambda.Function(stack, 'Sell', {
+  code: handlerCode(entry('sell.ts')),
+  handler: 'index.handler',
+  runtime: lambda.Runtime.NODEJS_24_X,
+  timeout: Duration.seconds(30),
+});
+relaybox.grantProduce(sell, { maxConcurrency: 1, connections: 1 });
+new CfnOutput(stack, 'SellFunction', { value: sell.functionName });

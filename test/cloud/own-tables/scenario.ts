@@ -1,0 +1,85 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Finished } from '../programs.ts';
+import { succeeded } from '../scenario/deployments.ts';
+import { Stack } from '../stack.ts';
+import { must, until } from '../steps.ts';
+import type { Trial } from '../trial.ts';
+
+const TABLES = `
+  CREATE SCHEMA tickets;
+  CREATE TABLE tickets.sales (id text PRIMARY KEY);
+  CREATE TABLE tickets.invoices (sale text NOT NULL, login text DEFAULT current_user);
+  DO $$ BEGIN CREATE ROLE ticket_sellers; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
+  GRANT USAGE ON SCHEMA tickets TO ticket_sellers;
+  GRANT INSERT ON tickets.sales TO ticket_sellers;
+  GRANT EXECUTE ON FUNCTION tickets_relaybox.relaybox_add TO ticket_sellers;`;
+
+/** The life of a service whose tables come from `addMigration`. No step writes to the database by hand. */
+export class OwnTables {
+  readonly #trial: Trial;
+
+  constructor(trial: Trial) {
+    this.#trial = trial;
+  }
+
+  async first(): Promise<string> {
+    succeeded(await this.#deploy('001_tables.sql', TABLES, 'invoice.ts'));
+    const { login } = await this.#sell('first');
+    must(login.endsWith('_handler'), `The invoice was written as ${login}.`);
+    return `as ${login}`;
+  }
+
+  async addColumn(): Promise<string> {
+    succeeded(
+      await this.#deploy('002_number.sql', 'ALTER TABLE tickets.invoices ADD number serial, ADD label text;'),
+    );
+    const { label } = await this.#sell('second');
+    must(label === 'No. 2', `The invoice has the label ${label}.`);
+    return label;
+  }
+
+  async badFile(): Promise<string> {
+    const { code, output } = await this.#deploy(
+      '003_paid.sql',
+      'ALTER TABLE tickets.invoices ADD paid no_such_type;',
+    );
+    must(code !== 0, `The deploy went through:\n${output}`);
+    const reason = 'type "no_such_type" does not exist';
+    must(output.includes(reason), output);
+    const status = await new Stack(this.#trial.aws, 'Tickets').status();
+    must(status === 'UPDATE_ROLLBACK_COMPLETE', `The stack is ${status}:\n${output}`);
+    const { rows } = await this.#trial.pool().query('SELECT files FROM ticket_runs ORDER BY id');
+    const runs = rows.map(({ files }) => files).join();
+    must(runs === '1,2,3', `The rollback must run no old version, but the runs had ${runs} files.`);
+    await this.#sell('third');
+    return reason;
+  }
+
+  async repair(): Promise<undefined> {
+    succeeded(
+      await this.#deploy('003_paid.sql', 'ALTER TABLE tickets.invoices ADD paid boolean DEFAULT false;'),
+    );
+    must((await this.#sell('fourth')).paid === false, 'The invoice lacks the new column.');
+  }
+
+  async #deploy(file: string, sql: string, handler = 'numbered-invoice.ts'): Promise<Finished> {
+    const { programs, deployment } = this.#trial;
+    const folder = join(programs.folder, 'migrations');
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, file), sql);
+    return await deployment.deploy({}, `node test/cloud/own-tables/app.ts '${folder}' ${handler}`);
+  }
+
+  /** Returns the sale's one invoice. */
+  async #sell(id: string): Promise<{ login: string; label?: string; paid?: boolean }> {
+    const { operator, pool } = this.#trial;
+    await operator.invoke('SellFunction', { id });
+    const invoices = await until(`the sale ${id} has an invoice`, 240, async () => {
+      const { rows } = await pool().query('SELECT * FROM tickets.invoices WHERE sale = $1', [id]);
+      return rows.length > 0 ? rows : undefined;
+    });
+    must(invoices.length === 1, JSON.stringify(invoices));
+    return invoices[0];
+  }
+}
