@@ -1,6 +1,7 @@
 import { ConfigurationError } from '../../core/errors.ts';
 import { linesOf } from '../../core/outside-text.ts';
 import { tokens, wordOf } from '../../engines/postgres/driver/tx/tokens.ts';
+import { blocksOf } from './blocks.ts';
 import type { ScriptSyntax, Step } from './script.ts';
 
 /** These change only how psql itself behaves. */
@@ -11,6 +12,9 @@ const DUMP = /^-- PostgreSQL database dump/m;
 /** PostgreSQL runs the statements of one call in one transaction. These scripts are not written for that. */
 const ONE_BY_ONE =
   /^\\set ON_ERROR_STOP|\bindex\s+concurrently\b|^vacuum\b|^--.*(?:transaction:false|\+goose no transaction|notransaction)/im;
+/** The codes for a statement such as VACUUM, a new enum value, pending triggers and a procedure that commits. */
+const NEEDS_COMMIT = ['25001', '55P04', '55006', '2D000'];
+const MAY_UNDO = /\b(?:begin|start|rollback|abort)\b/i;
 const OF_OTHER_SERVER = /^(?:SET|GRANT|REVOKE|ALTER DEFAULT PRIVILEGES)\b|^ALTER .* OWNER TO /;
 
 /** Scripts for psql, such as those of pg_dump. */
@@ -28,12 +32,32 @@ export const psql: ScriptSyntax = {
     throw new ConfigurationError(`line ${line} has ${command}, which only psql can run`);
   },
   finish(steps, script) {
-    if (!DUMP.test(script)) return ONE_BY_ONE.test(script) ? steps.flatMap(statementsOf) : [...steps];
-    return steps
-      .flatMap(statementsOf)
-      .map((step) => ({ ...step, ofOtherServer: OF_OTHER_SERVER.test(step.sql) }));
+    if (DUMP.test(script))
+      return callsOf(steps, true).map((step) => ({ ...step, ofOtherServer: OF_OTHER_SERVER.test(step.sql) }));
+    if (ONE_BY_ONE.test(script)) return callsOf(steps, true);
+    return MAY_UNDO.test(script) ? callsOf(steps, false) : [...steps];
+  },
+  adviceFor(code, step) {
+    if (!NEEDS_COMMIT.includes(code) || statementsOf(step).length < 2) return undefined;
+    return 'Relaybox runs these statements in one transaction. To run them one by one, as psql does, begin the file with the line "-- transaction:false"';
   },
 };
+
+/** Unless `oneByOne` is set, statements stay together where they can, because `ON COMMIT DROP` and `LOCK` need that. */
+function callsOf(steps: readonly Step[], oneByOne: boolean): Step[] {
+  const groups = steps.map((step) => ({ step, statements: statementsOf(step) }));
+  const { cuts, unended } = blocksOf(groups.flatMap(({ statements }) => statements));
+  return groups.flatMap(({ step, statements }) => {
+    if (!oneByOne && !statements.some((each) => cuts.has(each))) return [step];
+    const calls: Step[] = [];
+    for (const statement of statements) {
+      const before = oneByOne || cuts.has(statement) ? undefined : calls.pop();
+      if (before) calls.push({ ...before, sql: before.sql + statement.sql });
+      else calls.push(statement === unended ? { ...statement, neverCommitted: true } : statement);
+    }
+    return calls;
+  });
+}
 
 /** The rows of COPY's text format as an INSERT, which needs no second protocol. */
 function insertOf(target: string, lines: Iterator<string, undefined>): string {

@@ -6,7 +6,7 @@ import { readTextFile, withoutBom } from '../../core/outside-text.ts';
 import { warnOnce } from '../../core/warn.ts';
 import type { Dialect } from '../dialect.ts';
 import { sqlFiles } from './files.ts';
-import { type Step, stepsOf } from './script.ts';
+import { stepsOf } from './script.ts';
 
 export interface Script {
   /** What an error calls it. */
@@ -36,24 +36,29 @@ function readScript(path: string): string {
 
 /** Each script gets a session of its own, because a dump empties the search path. */
 export async function runScript(dialect: Dialect, url: string, { name, text }: Script): Promise<void> {
-  let failed: Step | undefined;
+  let where = '';
+  let advice: string | undefined;
   try {
     const steps = stepsOf(withoutBom(text), dialect.syntax);
     await dialect.inSession(url, async (run) => {
       for (const step of steps) {
         await run(step.sql).catch((error: unknown) => {
-          if (step.ofOtherServer && Object(error).code === UNDEFINED_OBJECT) return;
-          if (steps.length > 1) failed = step;
+          const code: string = Object(error).code;
+          if (step.ofOtherServer && code === UNDEFINED_OBJECT) return;
+          if (steps.length > 1) where = ` at line ${step.line}`;
+          advice = dialect.syntax.adviceFor?.(code, step);
           throw error;
         });
       }
     });
+    const open = steps.find((step) => step.neverCommitted);
+    if (open)
+      warnOnce(
+        `${name} begins a transaction at line ${open.line} and never ends it, so everything after that line is rolled back. End it with COMMIT.`,
+      );
   } catch (cause) {
-    const where = failed ? ` at line ${failed.line}` : '';
     // SQL that was copied from a web page fails at what looks like a space.
-    throw new ConfigurationError(
-      `${name} failed${where}: ${errorText(cause).replaceAll('\u00a0', '<no-break space>')}`,
-      { cause },
-    );
+    const problem = `${name} failed${where}: ${errorText(cause).replaceAll('\u00a0', '<no-break space>')}`;
+    throw new ConfigurationError(advice ? `${problem}. ${advice}` : problem, { cause });
   }
 }

@@ -8,6 +8,8 @@ export interface Step {
   readonly line: number;
   /** It names a role or a setting of the server that was dumped. This server may lack it. */
   readonly ofOtherServer?: boolean;
+  /** It begins a transaction that the script leaves open. */
+  readonly neverCommitted?: boolean;
 }
 
 /** The script language of an engine's own client. */
@@ -20,6 +22,8 @@ export interface ScriptSyntax {
   obey(command: Step, before: Step, rest: Iterator<string, undefined>): Step[];
   /** Cuts the steps further, if the script needs that. */
   finish(steps: readonly Step[], script: string): Step[];
+  /** What to do about an error code that the engine's own client might not have met. */
+  adviceFor?(code: string, failed: Step): string | undefined;
 }
 
 /** The markers of dbmate, goose, sql-migrate, node-pg-migrate, Play, MyBatis and tern. */
