@@ -3,7 +3,7 @@
  * Under pnpm, that rules out Relaybox's own dependencies. An entry point that any file imports can supply a name, so
  * files with different imports are compiled apart.
  */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, inject, it } from 'vitest';
 import { writeSnippets } from '../support/snippets.ts';
@@ -110,5 +110,13 @@ describe('a project that imports one entry point, and none of its dependencies,'
       return files;
     });
     expect(await errorsOf(project, compiler, programs)).toBe('');
+  });
+
+  it.each(COMPILERS)("can pass a larger catalogue's tools to a module's code (%s)", async (compiler) => {
+    const code = readFileSync('test/fixtures/larger-catalogue.ts', 'utf8')
+      .replace('../../shared/index.ts', 'relaybox')
+      .replace(/\.\.\/\.\.\/shared\/lambda\/(\w+)\/index\.ts/g, 'relaybox/$1/lambda');
+    writeFileSync(join(project, 'larger-catalogue.mts'), code);
+    expect(await errorsOf(project, compiler, [['larger-catalogue.mts']])).toBe('');
   });
 });
