@@ -11,14 +11,15 @@ interface DelayOptions {
   readonly endpoint: string | undefined;
   /** After this time, the remaining records keep the queue's visibility timeout. */
   readonly limitMs: number;
+  /** How long the invocation has run. @default - less than 15 minutes */
+  readonly ranMs?: number;
   readonly logger: Logger;
 }
 
-/**
- * SQS refuses to hide a message for more than 12 hours from its receipt. The receipt may be a batching window
- * (5 minutes) and a run (15 minutes) ago.
- */
-const LONGEST_SECONDS = 12 * 3600 - 20 * 60;
+/** SQS refuses to hide a message for more than 12 hours from its receipt, which may be a batching window before the run. */
+const LONGEST_FROM_START_SECONDS = 12 * 3600 - 5 * 60;
+/** Counting at least this much for the run gives nearly every call the same limit. */
+const USUAL_RUN_SECONDS = 15 * 60;
 /** SQS's limit of a call. */
 const ENTRIES = 10;
 const CALLS_AT_ONCE = 4;
@@ -28,7 +29,9 @@ const CALLS_AT_ONCE = 4;
  * (docs.aws.amazon.com/lambda/latest/dg/services-sqs-errorhandling.html). Logs failures and never rejects.
  */
 export async function delayRecords(records: readonly DelayedRecord[], options: DelayOptions): Promise<void> {
-  const { endpoint, limitMs, logger } = options;
+  const { endpoint, limitMs, ranMs = 0, logger } = options;
+  const longest = LONGEST_FROM_START_SECONDS - Math.max(USUAL_RUN_SECONDS, Math.ceil(ranMs / 1000));
+  const capped = records.map((each) => ({ ...each, seconds: Math.min(Math.ceil(each.seconds), longest) }));
   const abort = new AbortController();
   const warn = (count: number, reason: string | undefined): void =>
     logger.warn('Could not apply RetryAfter. The records will be redelivered after the visibility timeout', {
@@ -36,7 +39,7 @@ export async function delayRecords(records: readonly DelayedRecord[], options: D
       reason,
     });
   try {
-    const failed = await within(limitMs, () => tell(records, endpoint, abort.signal), 'SQS did not answer');
+    const failed = await within(limitMs, () => tell(capped, endpoint, abort.signal), 'SQS did not answer');
     if (failed.length > 0) warn(failed.length, failed[0]);
   } catch (error) {
     abort.abort();
@@ -60,7 +63,7 @@ async function tell(
         Entries: entries.map(({ record, seconds }, index) => ({
           Id: String(index),
           ReceiptHandle: record.receiptHandle,
-          VisibilityTimeout: Math.min(Math.ceil(seconds), LONGEST_SECONDS),
+          VisibilityTimeout: seconds,
         })),
       });
       const { Failed: failed = [] } = await client.send(command, { abortSignal: signal });

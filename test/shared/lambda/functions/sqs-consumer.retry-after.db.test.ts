@@ -225,6 +225,18 @@ describe('RetryAfter in an sqsConsumer chooses when the message comes again', ()
     await consumerOf({ a: 86_400 })({ Records: await receive(queue) }, context());
     expect(changes.map(({ Entries }) => Entries[0]?.VisibilityTimeout)).toEqual([42_000]);
   });
+
+  it('less than that after a run of more than 15 minutes', async () => {
+    const queue = await sqs.createQueue(names(), { visibilitySeconds: 4 * 3600 });
+    await send(queue, 'a');
+    const skip = stopClock();
+    const slow = sqsConsumerFor(reachableEngine)({ consumer: 'emails', settings: settings() }, () => {
+      skip(25 * 60_000);
+      throw new RetryAfter(86_400);
+    });
+    await slow({ Records: await receive(queue) }, context(90 * 60_000));
+    expect(changes.map(({ Entries }) => Entries[0]?.VisibilityTimeout)).toEqual([41_400]);
+  });
 });
 
 describe('on a FIFO queue', () => {
