@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Deadline } from '../../shared/core/deadline.ts';
 import { silent } from '../../shared/core/telemetry.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import type { NewMessage, OutgoingMessage } from '../../shared/message/message.ts';
 import { maintain } from '../../shared/operations/maintain.ts';
 import { runRelay } from '../../shared/outbox/relay.ts';
@@ -180,6 +181,20 @@ describe('one destination does not hold up another', () => {
     expect(await run({ ...Object.fromEntries(made), orders: broker() })).toMatchObject({ settled: 1 });
     const [lane] = await db.rows('lanes', { destination: 'bad' });
     expect(lane?.last_error).toContain('FIFO');
+  });
+
+  it('a bus of the new kind costs only its own destination, and says why', async () => {
+    const bus = 'arn:aws:events:eu-central-1:111111111111:event-busv2/events/a';
+    const { destinations } = readSettings({
+      RELAYBOX_DATABASE_URL: 'postgres://127.0.0.1/unused',
+      RELAYBOX_DESTINATIONS: JSON.stringify({ events: { type: 'eventbridge', bus } }),
+    });
+    const made = await makeDestinations(destinations, { source: 'test' });
+    await add(2, (n) => ({ destination: n ? 'events' : 'orders' }));
+    expect(await run({ ...Object.fromEntries(made), orders: broker() })).toMatchObject({ settled: 1 });
+    const [lane] = await db.rows('lanes', { destination: 'events' });
+    expect(lane?.last_error).toContain('Use a classic event bus');
+    expect(await db.count('outbox', { destination: 'events', state: 0, retry_count: 0 })).toBe(1);
   });
 });
 
