@@ -23,7 +23,10 @@ export async function createDatabaseOn(
   await asAdmin(url.href, async (admin) => {
     // PostgreSQL 14 grants this by default, and the doctor would warn about it.
     await admin.query('REVOKE CREATE ON SCHEMA public FROM PUBLIC');
+    const { rows } = await admin.query("SELECT current_setting('server_version_num')::int AS version");
     for (const [key, value] of Object.entries(settings)) {
+      // PostgreSQL 19 has only standard strings.
+      if (key === 'standard_conforming_strings' && rows[0].version >= 190_000) continue;
       await admin.query(
         `ALTER DATABASE ${name} SET ${admin.escapeIdentifier(key)} = ${admin.escapeLiteral(value)}`,
       );
