@@ -12,8 +12,9 @@ export interface ExternalFunctionProps {
   /** Its peak number of concurrent invocations. This does not limit the function, so set the limit in your tool. @default - not known */
   readonly maxConcurrency?: number;
   /**
-   * Connections that one instance opens. `withTransaction` and `transactional` open 1. For a consumer, this sets its
-   * `parallelism`.
+   * Connections that one instance opens. `withTransaction` and `transactional` open one for each request that the
+   * instance serves at once, up to `poolSize`. That is 1, except in a Web Function or on Managed Instances. For a
+   * consumer, this sets its `parallelism`.
    * @default - not known for a producer, and the default of `parallelism` for a consumer
    */
   readonly connections?: number;

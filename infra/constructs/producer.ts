@@ -8,7 +8,11 @@ import type { Login } from './database.ts';
 export interface ProduceOptions {
   /** The peak number of concurrent invocations that you expect. @default - its reserved concurrency, if any */
   readonly maxConcurrency?: number;
-  /** Connections that one instance opens. `withTransaction` and `transactional` open 1. @default - not known */
+  /**
+   * Connections that one instance opens. `withTransaction` and `transactional` open one for each request that the
+   * instance serves at once, up to `poolSize`. That is 1, except in a Web Function or on Managed Instances.
+   * @default - not known
+   */
   readonly connections?: number;
 }
 
@@ -32,9 +36,15 @@ export function warnOfQualifiedFunction(fn: lambda.IFunction, behind: lambda.Fun
   );
 }
 
+/** The compiler refuses one as an `IFunction`, but not in JavaScript or after a cast. Older CDKs lack its class. */
+export function isWebFunction(fn: lambda.IFunction): boolean {
+  return 'webFunctionArn' in fn;
+}
+
 export function warnOfImportedFunction(fn: lambda.IFunction, environment: Record<string, string>): void {
-  const problem =
-    'is imported, so Relaybox cannot set its environment variables. In the code that defines the function, call addEnvironment for each of these variables:';
+  const problem = isWebFunction(fn)
+    ? 'is a Web Function, so Relaybox cannot set its environment variables. Call `addExternalFunction` instead of `grantProduce`, as docs/special-cases.md#lambda-web-functions shows. The function needs these variables:'
+    : 'is imported, so Relaybox cannot set its environment variables. In the code that defines the function, call addEnvironment for each of these variables:';
   const variables = Object.entries(environment).map(([name, value]) => `${name}=${value}`);
   // The variables list the handlers, which are all known only at synth.
   fn.node.addValidation({

@@ -24,6 +24,6 @@ export function refuseSharedName(targets: readonly Target[], { messageType }: Me
   if (new Set(targets.map(({ kind, consumer }) => `${kind} ${consumer}`)).size === new Set(targets).size)
     return;
   throw new ConfigurationError(
-    `Two functions receive ${messageType} under the same consumer name. Give each function its own consumer name, as in { handler, consumer: 'email' }`,
+    `Two functions receive ${messageType} under the same consumer name. For two reactions to one event, give each handler a type of its own, and add one job for each with inbox.add. If your stack gives each function its own consumer and its own queue, pass that name, as in { handler, consumer: 'email' }`,
   );
 }

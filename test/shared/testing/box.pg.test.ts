@@ -156,7 +156,9 @@ test.each([sqsEvent, snsEvent, eventBridgeEvent])('a message survives %o', async
 test('mistakes in a test are named', async () => {
   const consumers = [sqsConsumer({ messages }, note), sqsConsumer({ messages }, note)];
   await place({}, box.context());
-  await expect(box.runUntilIdle({ consumers })).rejects.toThrow('the same consumer name');
+  await expect(box.runUntilIdle({ consumers })).rejects.toThrow(
+    /the same consumer name.*one job for each.*its own queue/,
+  );
   await expect(box.deliver(note, 'placed', { n: '1' })).rejects.toThrow('created with inboxHandler()');
   await expect(
     box.deliver(
