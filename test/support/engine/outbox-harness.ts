@@ -1,8 +1,10 @@
+import { NO_FLOOR } from '../../../shared/engines/postgres/outbox/floors.ts';
 import type {
   FullOutboxHarness,
   OutboxRowView,
   ProducerTransaction,
 } from '../../../shared/store-suite/outbox/harness.ts';
+import { engine } from './engine.ts';
 import type { EngineDatabase, EngineInstance, TestTx } from './test-engine.ts';
 import { secondsFromNow } from './values.ts';
 
@@ -51,6 +53,8 @@ export function outboxHarnessOn(db: EngineDatabase): () => Promise<FullOutboxHar
           processed_at_utc: null,
         };
         await db.update('outbox', due, { id });
+        // An operator's lease clears the floors, which any old snapshot may have raised above the row.
+        if (engine.name === 'postgres') await db.update('leases', { floor: NO_FLOOR });
       },
       async pause(destination) {
         const pause = { paused_at_utc: secondsFromNow(0), paused_by: 'ann' };
