@@ -1,6 +1,6 @@
-import { limitsOf } from '../../transaction/transaction.ts';
-import type { HandleOptions } from './options.ts';
-import type { Run } from './run.ts';
+import { limitsOf } from '../../../transaction/transaction.ts';
+import type { HandleOptions } from '../options.ts';
+import type { Run } from '../run.ts';
 
 type Options = Pick<HandleOptions<unknown, unknown>, 'store' | 'keepLeased'>;
 

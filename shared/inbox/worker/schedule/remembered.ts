@@ -1,4 +1,4 @@
-import type { Deadline } from '../../core/deadline.ts';
+import type { Deadline } from '../../../core/deadline.ts';
 
 /** What a function remembers about a type from one run to the next. */
 export interface Remembered {
