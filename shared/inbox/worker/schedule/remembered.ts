@@ -1,4 +1,4 @@
-import type { Deadline } from '../../../core/deadline.ts';
+import type { Share } from './share.ts';
 
 /** What a function remembers about a type from one run to the next. */
 export interface Remembered {
@@ -7,8 +7,7 @@ export interface Remembered {
   /** The longest recent transaction, and the average of the latest ones. */
   peakMs?: number;
   typicalMs?: number;
-  /** Until then, the type's work counts as steady. */
-  steady?: Deadline;
+  share?: Share;
   /** Set after a job was cut short: the order in which the next claim finds it first, so that it gets a run's full time. */
   readyFirst?: boolean;
 }
