@@ -115,6 +115,7 @@ export async function inboxStatements(names = usualNames, answering = asGiven): 
   await run('ingest', () => store.ingest([inboxRow({ payload: MARK, partitionKey: MARK })]));
   await run('claim', () => store.claim(request));
   await run('claim again', () => store.claim({ ...request, maxRetries: 3 }));
+  await run('claim new messages first', () => store.claim({ ...request, readyFirst: true }));
   await run('claim of one source', () => store.claim({ ...request, source: MARK }));
   await run('mark', () => store.markProcessed(transaction, plain));
   await run('mark keyed', () => store.markProcessed(transaction, keyed));

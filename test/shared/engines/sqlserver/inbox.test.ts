@@ -199,3 +199,12 @@ describe('each statement of the inbox and of the operators’ commands on SQL Se
     }
   });
 });
+
+it('a claim that prefers new messages orders both kinds by their due time first', () => {
+  const byDueTime = (by: string) =>
+    of(by).flatMap(({ text }) => text.match(/f\.\[NextAttemptAtUtc\], f\.\[\w*Sequence\]/g) ?? []);
+  expect(new Set(byDueTime('claim new messages first'))).toEqual(
+    new Set(['f.[NextAttemptAtUtc], f.[Sequence]', 'f.[NextAttemptAtUtc], f.[HeadSequence]']),
+  );
+  expect(byDueTime('claim')).toEqual([]);
+});
