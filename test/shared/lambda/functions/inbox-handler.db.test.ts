@@ -1,9 +1,11 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { z } from 'zod';
 import { Rejected } from '../../../../shared/core/errors.ts';
 import { inboxHandlerFor } from '../../../../shared/lambda/functions/inbox-handler.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
+import { stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
 import { operatingOn } from '../../../support/engine/operations.ts';
@@ -41,10 +43,30 @@ describe('several types in one function', () => {
     expect(seen).toEqual([1, '{"orderId":"1"}', '{"orderId":"1"}', 1]);
   });
 
-  test('types take turns', async () => {
+  test('the jobs that a job adds start beside a long one, without a wake or a poll', async () => {
+    await db.inbox.ingest(['long', 'a'].map((messageType) => inboxRow({ messageType })));
+    stopClock();
+    let steps = 0;
+    const adds = (messageType: string) => ({
+      async handle(_, { inbox }) {
+        if (++steps < 6) await inbox.add({ source: 'app', id: `step ${steps}`, messageType, payload: {} });
+      },
+    });
+    let stepsBeside = 0;
+    async function long() {
+      for (let waits = 0; steps < 6 && waits < 2_000; waits++) await sleep(10);
+      stepsBeside = steps;
+    }
+    await inboxHandler({ a: adds('b'), b: adds('a'), long: { handle: long } }, shared)({});
+    expect(stepsBeside).toBe(6);
+  });
+
+  test('types whose jobs are equally long take turns', async () => {
     await db.inbox.ingest([...'aaaabb'].map((messageType) => inboxRow({ messageType })));
+    const skip = stopClock();
     let order = '';
     const handle = ({ messageType }: { messageType: string }) => {
+      skip(100);
       order += messageType;
     };
     await inboxHandler({ a: { handle }, b: { handle } }, { ...shared, batchSize: 1, parallelism: 1 })({});
