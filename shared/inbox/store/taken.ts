@@ -28,6 +28,11 @@ export class Taken {
     return isTrue(this.rows[0]?.['alone']);
   }
 
+  /** The last statement saw nothing due of the other kind: with a key, or without one. */
+  get onlyKind(): boolean {
+    return isTrue(this.rows.at(-1)?.['only_kind']);
+  }
+
   add(rows: readonly DriverRow[]): void {
     this.rows = this.rows.concat(rows);
     for (const row of rows) this.bytes += Number(row['bytes']);
