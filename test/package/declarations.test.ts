@@ -65,6 +65,7 @@ describe("the manual's blocks", () => {
         'drizzle-orm',
         'knex',
         'kysely',
+        'node-pg-migrate',
         'sequelize',
         'typeorm',
       ),
