@@ -10,9 +10,16 @@ import { theApp } from '../support/infra/the-app.ts';
 const example = { 'relaybox:example': true };
 const causes = { 'relaybox:notify': 'causes' };
 
+function withOwnTables(): Stack {
+  const stack = theApp({ 'relaybox:trial': true, 'relaybox:fixedSubnets': true });
+  stack.relaybox.addMigration('Tables', { entry: 'test/cloud/own-tables/migrate.ts' });
+  return stack;
+}
+
 test.each<[string, () => Stack, RegExp?]>([
   ['trial', () => theApp({ 'relaybox:trial': true, 'relaybox:fixedSubnets': true })],
   ['SQL Server trial', () => theApp({ 'relaybox:trial': true, 'relaybox:engine': 'sqlserver' })],
+  ['addMigration', withOwnTables],
   ['hosted', () => theApp({ ...hostedDatabase, ...example })],
   ['hosted and sleeping', () => theApp({ ...hostedDatabase, ...example, 'relaybox:sleep': true })],
   ['notifying', () => theApp({ ...hostedDatabase, ...example, ...causes })],
