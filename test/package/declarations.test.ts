@@ -116,6 +116,7 @@ describe('a project that imports one entry point, and none of its dependencies,'
   it.each(COMPILERS)("can pass a larger catalogue's tools to a module's code (%s)", async (compiler) => {
     const code = readFileSync('test/fixtures/larger-catalogue.ts', 'utf8')
       .replace('../../shared/index.ts', 'relaybox')
+      .replace('../../shared/engines/postgres/index.ts', 'relaybox/postgres')
       .replace(/\.\.\/\.\.\/shared\/lambda\/(\w+)\/index\.ts/g, 'relaybox/$1/lambda');
     writeFileSync(join(project, 'larger-catalogue.mts'), code);
     expect(await errorsOf(project, compiler, [['larger-catalogue.mts']])).toBe('');
