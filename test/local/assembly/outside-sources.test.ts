@@ -1,4 +1,4 @@
-import { rmSync, statSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { OutsideSources } from '../../../local/assembly/outside-sources.ts';
@@ -83,13 +83,11 @@ describe('a source that changes during synths', () => {
     expect(changedAfterSynth('api.ts')).toEqual(['api.ts']);
   });
 
-  test.each([
-    ['during', -1, ['new.ts']],
-    ['before', 1, []],
-  ])('is built again only if it was saved during its first synth (%s)', (_, offsetMs, expected) => {
-    const { root, outside, changed } = watching();
-    const synthStartedAt = statSync(join(root, 'new.ts')).mtimeMs + offsetMs;
-    outside.follow([join(root, 'infra/cdk.out/asset.2/index.js')], synthStartedAt);
-    expect(changed()).toEqual(expected);
+  test('starts no synth if the synth has just created it', () => {
+    const { root, outside, touched, save, changed } = watching();
+    save('new.ts');
+    outside.follow([join(root, 'infra/cdk.out/asset.2/index.js')]);
+    expect(changed()).toEqual([]);
+    expect(touched).not.toHaveBeenCalled();
   });
 });
