@@ -1,4 +1,11 @@
-import { CfnParameter, aws_ec2 as ec2, aws_iam as iam, aws_rds as rds, Stack } from 'aws-cdk-lib';
+import {
+  CfnParameter,
+  CustomResource,
+  aws_ec2 as ec2,
+  aws_iam as iam,
+  aws_rds as rds,
+  Stack,
+} from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { type ISecret, Secret } from 'aws-cdk-lib/aws-secretsmanager';
 import { describe, expect, test } from 'vitest';
@@ -138,6 +145,39 @@ describe('the synth warns, and does not fail,', () => {
     const prefix = new CfnParameter(service, 'Prefix').valueAsString;
     relayboxOn(service, database, { logins: { iam: true, prefix } });
     expect(synthProblems({ stack: service })).toMatch(/needs rds-db:connect .*<Prefix>_relay/);
+  });
+
+  test("if the proxy's role was passed in, because the database may wait for it", () => {
+    const { stack, database } = proxyBefore(cluster, (scope) => ({
+      role: new iam.Role(scope, 'Shared', {
+        assumedBy: new iam.ServicePrincipal('rds.amazonaws.com'),
+      }) as iam.IRole,
+    }));
+    relayboxOn(stack, database);
+    stack.node.findChild('Server').node.addDependency(stack.node.findChild('Shared'));
+    expect(synthProblems({ stack })).toMatch(MISSING_RIGHT);
+  });
+
+  test('if only another stack imports the database with its resource id', () => {
+    const { stack, options, database } = proxyBefore(imported());
+    const service = new Stack(stack.node.root, 'Service', { env });
+    imported({ clusterResourceIdentifier: new CfnParameter(service, 'Id').valueAsString })(
+      service,
+      options.vpc,
+    );
+    relayboxOn(service, database);
+    expect(synthProblems({ stack: service })).toMatch(MISSING_RIGHT);
+  });
+
+  test("if a user's name comes from a resource, which may wait for the proxy", () => {
+    const { stack, proxy, options } = proxyBefore(cluster);
+    const user = new CustomResource(stack, 'User', {
+      serviceToken: 'arn:aws:lambda:us-east-1:111122223333:function:x',
+    });
+    user.node.addDependency(proxy);
+    relayboxOn(stack, Database.fromProxy(proxy, { ...options, iamUser: user.getAttString('Name') }));
+    expect(synthProblems({ stack })).toMatch(/needs rds-db:connect .*<User/);
+    expect(rightsOfProxy(stack).join()).not.toContain('User');
   });
 
   test('if the database has IAM authentication off', () => {
