@@ -8,27 +8,49 @@ import type { Step } from './script.ts';
 export interface Blocks {
   /** The statements before which the script must commit. */
   readonly cuts: ReadonlySet<Step>;
-  /** The statement that began a transaction which the script never ends. */
-  readonly unended: Step | undefined;
+  /** What the script loses. Each follows the script's name. */
+  readonly warnings: readonly string[];
 }
 
-/** A block that commits needs no cut, and may rely on an earlier `ON COMMIT DROP` or `SET LOCAL`. */
-export function blocksOf(statements: readonly Step[]): Blocks {
+/** What lasts only until the next commit. A wrong match costs a cut and gives a warning. */
+const UNTIL_COMMIT =
+  /\bon\s+commit\s+(?:drop|delete)\b|\bset\s+(?:local|constraints)\b|\bset_config\s*\(|^declare\b/i;
+
+/**
+ * A block that commits needs no cut. A block that may rely on an earlier `ON COMMIT DROP` or `SET LOCAL` gets none.
+ * @param oneByOne Each statement outside a block commits, so no block can rely on such a statement.
+ */
+export function blocksOf(statements: readonly Step[], oneByOne: boolean): Blocks {
   const cuts = new Set<Step>();
+  const warnings: string[] = [];
   let open: Step | undefined;
+  let needed: Step | undefined;
   let hasWork = false;
+  function cutBefore(start: Step): void {
+    if (!needed || !hasWork) cuts.add(start);
+    else
+      warnings.push(
+        `rolls back the transaction at line ${start.line}, and with it the uncommitted statements before that line. Relaybox cannot commit them first, because the effect of line ${needed.line} would end. To keep them, put a COMMIT before line ${start.line}.`,
+      );
+  }
   for (const statement of statements) {
     const words = firstTokens(statement.sql, 4).map(wordOf);
     const control = controlOf(words);
     if (control === 'begin') open ??= statement;
     if (control === undefined && open && words[0] !== '') hasWork = true;
+    if (!open && !oneByOne && UNTIL_COMMIT.test(statement.sql)) needed ??= statement;
     if (control === undefined || control === 'begin') continue;
-    if (control === 'rollback') cuts.add(open ?? statement);
+    if (control === 'rollback') cutBefore(open ?? statement);
     open = words.includes('chain') && !words.includes('no') ? statement : undefined;
+    needed = undefined;
     hasWork = false;
   }
-  if (open) cuts.add(open);
-  return { cuts, unended: hasWork ? open : undefined };
+  if (open && hasWork)
+    warnings.push(
+      `begins a transaction at line ${open.line} and never ends it, so everything after that line is rolled back. End it with COMMIT.`,
+    );
+  if (open) cutBefore(open);
+  return { cuts, warnings };
 }
 
 function controlOf(words: readonly string[]): 'begin' | 'commit' | 'rollback' | undefined {

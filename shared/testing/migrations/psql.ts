@@ -46,17 +46,21 @@ export const psql: ScriptSyntax = {
 /** Unless `oneByOne` is set, statements stay together where they can, because `ON COMMIT DROP` and `LOCK` need that. */
 function callsOf(steps: readonly Step[], oneByOne: boolean): Step[] {
   const groups = steps.map((step) => ({ step, statements: statementsOf(step) }));
-  const { cuts, unended } = blocksOf(groups.flatMap(({ statements }) => statements));
-  return groups.flatMap(({ step, statements }) => {
+  const { cuts, warnings } = blocksOf(
+    groups.flatMap(({ statements }) => statements),
+    oneByOne,
+  );
+  const all = groups.flatMap(({ step, statements }) => {
     if (!oneByOne && !statements.some((each) => cuts.has(each))) return [step];
     const calls: Step[] = [];
     for (const statement of statements) {
       const before = oneByOne || cuts.has(statement) ? undefined : calls.pop();
       if (before) calls.push({ ...before, sql: before.sql + statement.sql });
-      else calls.push(statement === unended ? { ...statement, neverCommitted: true } : statement);
+      else calls.push(statement);
     }
     return calls;
   });
+  return all.map((call, index) => (index === 0 ? { ...call, warnings } : call));
 }
 
 /** The rows of COPY's text format as an INSERT, which needs no second protocol. */
@@ -84,9 +88,12 @@ function statementsOf({ sql, line: firstLine }: Step): Step[] {
   for (const token of tokens(sql)) {
     const text = token.kind === 'symbol' ? token.text : wordOf(token);
     if (previous === ';' && depth === 0) starts.push(token.at);
-    if (text === '(' || text === 'case' || (text === 'atomic' && previous === 'begin')) depth += 1;
-    else if (depth > 0 && (text === ')' || text === 'end')) depth -= 1;
-    previous = text;
+    const opensBody = text === 'atomic' && previous === 'begin';
+    // A body's END stands where a statement could. Any other belongs to a CASE or is a label.
+    const closesBody = text === 'end' && previous === ';';
+    if (text === '(' || opensBody) depth += 1;
+    else if (depth > 0 && (text === ')' || closesBody)) depth -= 1;
+    previous = opensBody ? ';' : text;
   }
   let line = firstLine;
   return starts.map((start, index) => {

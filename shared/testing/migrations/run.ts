@@ -51,11 +51,7 @@ export async function runScript(dialect: Dialect, url: string, { name, text }: S
         });
       }
     });
-    const open = steps.find((step) => step.neverCommitted);
-    if (open)
-      warnOnce(
-        `${name} begins a transaction at line ${open.line} and never ends it, so everything after that line is rolled back. End it with COMMIT.`,
-      );
+    for (const warning of steps.flatMap((step) => step.warnings ?? [])) warnOnce(`${name} ${warning}`);
   } catch (cause) {
     // SQL that was copied from a web page fails at what looks like a space.
     const problem = `${name} failed${where}: ${errorText(cause).replaceAll('\u00a0', '<no-break space>')}`;

@@ -8,8 +8,8 @@ export interface Step {
   readonly line: number;
   /** It names a role or a setting of the server that was dumped. This server may lack it. */
   readonly ofOtherServer?: boolean;
-  /** It begins a transaction that the script leaves open. */
-  readonly neverCommitted?: boolean;
+  /** What to say after the script's name once the script has run. */
+  readonly warnings?: readonly string[];
 }
 
 /** The script language of an engine's own client. */

@@ -38,9 +38,27 @@ describe('a script that needs one transaction keeps it', () => {
   test.each([
     ['across a block that commits', `${temporary}BEGIN;\nSAVEPOINT a;\nROLLBACK TO a;\n${use}COMMIT;`],
     ['on each side of a rollback', `${temporary}${use}BEGIN;\nROLLBACK;\nLOCK t;\nSELECT 1;`],
+    [
+      'across a label named case',
+      `${temporary}BEGIN;\nSELECT u.case AS case FROM (SELECT 1 case) u;\n${use}COMMIT;`,
+    ],
+    [
+      'across a body with a CASE',
+      `${temporary}BEGIN;\nCREATE FUNCTION f() RETURNS int BEGIN ATOMIC SELECT CASE WHEN true THEN 1 END AS end; END;\nCREATE PROCEDURE p() BEGIN ATOMIC END;\n${use}COMMIT;`,
+    ],
     ['across words in a routine', `${temporary}DO $$ BEGIN NULL; END $$; -- ROLLBACK;\n${use}`],
   ])('%s', async (_, script) => {
     expect(await valuesAfter(START + script)).toEqual([1, 2]);
+  });
+
+  test.each([
+    ['ON COMMIT DROP', temporary],
+    ['SET LOCAL', 'CREATE SCHEMA x CREATE TABLE u (v int);\nSET LOCAL search_path = x, public;\n'],
+  ])('into a block that rolls back, with a warning of what is lost: %s', async (_, state) => {
+    const warnings = watchWarnings();
+    const script = `${START}COMMIT;\n${state}BEGIN;\n${use}ROLLBACK;\n${add(3)}`;
+    expect(await valuesAfter(script)).toEqual([1, 3]);
+    expect(warnings().join()).toMatch(/at line [56], and with it .* line [45] would end/);
   });
 });
 
