@@ -84,8 +84,9 @@ export function warnOfTriggerCycle(fn: lambda.IFunction, migration: IConstruct |
 
 function runsAsTrigger(fn: lambda.Function): boolean {
   // Reading `currentVersion` would create one.
-  if (fn.node.tryFindChild('CurrentVersion') === undefined) return false;
-  const version = JSON.stringify(fn.stack.resolve(fn.currentVersion.functionArn));
+  const current = fn.node.tryFindChild('CurrentVersion');
+  if (!(current instanceof lambda.Version)) return false;
+  const version = JSON.stringify(fn.stack.resolve(current.functionArn));
   return fn.stack.node
     .findAll()
     .filter(CfnResource.isCfnResource)

@@ -272,3 +272,12 @@ describe('the synth', () => {
     ]);
   });
 });
+
+test("grantProduce takes a function with a version of its own named 'CurrentVersion'", () => {
+  const { variables } = deployed((relaybox) => {
+    const fn = producer(Stack.of(relaybox));
+    new lambda.Version(fn, 'CurrentVersion', { lambda: fn as lambda.IFunction });
+    relaybox.grantProduce(fn);
+  });
+  expect(Object.keys(variables('Api')).join()).toContain('RELAYBOX_');
+});
