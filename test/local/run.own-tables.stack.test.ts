@@ -35,12 +35,16 @@ async function start(folder: string, ...args: string[]) {
   return { ...running, order, stop, rows: (sql: string) => query('postgres', url, sql) };
 }
 
-test("the start guide's app gets its tables with no flag, and a new file at a reload", async () => {
+test("the start guide's app gets its tables with no flag, and a repaired file at a reload", async () => {
   const folder = startProject();
   await synth(folder);
   const { order, rows, says, stop } = await start(folder);
   await order('123');
   await expect.poll(() => rows('SELECT order_id FROM invoices')).toEqual([{ order_id: '123' }]);
+
+  writeFileSync(`${folder}/migrations/002_number.sql`, 'ALTER TABLE invoices ADD number no_such_type');
+  await synth(folder);
+  await says(/The reload failed, so no function is running/);
 
   writeFileSync(`${folder}/migrations/002_number.sql`, 'ALTER TABLE invoices ADD number serial');
   await synth(folder);
