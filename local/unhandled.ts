@@ -37,6 +37,8 @@ export function watchUnhandled(
 async function unhandledTypes(app: App, database: LocalDatabase, service: Service): Promise<string[]> {
   // A type has a wake queue if it has a handler. That handler can belong to another service that shares the tables.
   const wakers = app.functions
+    // A function with a consumer lists that consumer's types by their bare names.
+    .filter(({ env }) => !env['RELAYBOX_CONSUMER'])
     .filter(({ name, env }) => database.functions.includes(name) && env['RELAYBOX_SCHEMA'] === service.schema)
     .map(({ env }) => inboxWakers(wakeQueuesFromEnvironment(env)));
   const isConfigured = (lane: LaneName): boolean => wakers.some((each) => each.get(laneLabel(lane)));

@@ -29,7 +29,14 @@ test('relaybox local shows an ignored field, an unknown destination, a missing g
       vpc: parts.vpc,
     });
   const orders = Destination.queue(new sqs.Queue(parts.stack, 'Orders'), { keyed: false });
-  relayboxIn(parts, { inboxes: [], destinations: { orders } }).grantProduce(producer('Granted'));
+  const relaybox = relayboxIn(parts, { inboxes: [], destinations: { orders } });
+  relaybox.grantProduce(producer('Granted'));
+  // A handler of another consumer does not get the messages.
+  relaybox.addHandler('Points', {
+    messageType: 'order.plaecd',
+    consumer: 'points',
+    entry: `${folder}/api.ts`,
+  });
   producer('Forgotten');
   const { directory } = (parts.stack.node.root as App).synth();
 
