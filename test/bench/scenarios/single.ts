@@ -20,6 +20,7 @@ export const scenario: Scenario = async (bench) => {
   });
   bench.goal('Round trips per message of `inboxHandler`', rows['`inboxHandler`'].trips, 'at most', 3.2);
   bench.goal('Single messages, against pg-boss', rows[PG_BOSS].ratio, 'at least', 1.5);
+  bench.goal('Single messages, against graphile-worker', rows[GRAPHILE].ratio, 'at least', 0.88);
   await busyKeys(bench);
 };
 
