@@ -1,0 +1,18 @@
+import { afterAll, expect, test } from 'vitest';
+import { createMigratedDatabase } from '../../support/migrated.ts';
+import { moduleOf } from '../../support/recipes.ts';
+
+const tenants = [await createMigratedDatabase(), await createMigratedDatabase()];
+afterAll(() => Promise.all(tenants.map((tenant) => tenant.drop())));
+
+test("concurrent orders and their messages stay in their own tenant's database", async () => {
+  const { placeOrder } = await moduleOf('busy-tenants', 'place-order.ts');
+  for (const { pool } of tenants) await pool.query('CREATE TABLE orders (id text PRIMARY KEY)');
+  await Promise.all([0, 1, 2, 3, 4, 5].map((n) => placeOrder(tenants[n % 2].pool, String(n))));
+  await expect(placeOrder(tenants[0].pool, '0')).rejects.toThrow('duplicate key');
+
+  const sent =
+    "SELECT string_agg(payload::json ->> 'orderId', '' ORDER BY payload) AS ids FROM outbox_messages";
+  const results = await Promise.all(tenants.map(({ pool }) => pool.query(sent)));
+  expect(results.map(({ rows }) => rows[0].ids)).toEqual(['024', '135']);
+});
