@@ -33,7 +33,7 @@ jobs:
           node-version: 24
       - name: Paste the README's line for the demo into zsh
         if: runner.os == 'macOS'
-        run: grep '^npm ci && npm run demo' README.md | zsh -f -i
+        run: grep '^npm ci .* npm run demo' README.md | zsh -f -i
       - run: npm ci && npm run demo
         if: runner.os != 'macOS'
       - run: npm test

@@ -137,7 +137,7 @@ export async function writeDocs(report: Report): Promise<void> {
   });
   await writeBurdens(report);
   await writeBursts(report);
-  await fill('README.md', { headlines: [headline(races, times('alone'))] });
+  await fill('README.md', { headlines: headlines(races) });
   if (counts) await writeCounts(counts);
 }
 
@@ -174,19 +174,20 @@ function goalRow({ name, value, is, goal, met }: Goal): string {
   return `| ${name} | ${measured} | ${is === 'at least' ? '≥' : '≤'} ${goal} | ${met ? 'met' : '**missed**'} |`;
 }
 
-function headline(races: readonly RaceRow[], alone: readonly Latency[]): string {
-  const single = (name: string) =>
-    races.find((row) => row.work === SINGLE && row.name === name) ?? assert.fail(name);
-  const rate = (name: string) => shown(single(name).ratio, 2);
-  const peer =
-    alone.find((row) => row.name === GRAPHILE && row.network === 'simulated') ?? assert.fail(GRAPHILE);
-  return (
-    `In a backlog, a message that writes one row takes ${shown(single('`inboxHandler`').trips, 2)} round trips to the database. ` +
-    `With the same guarantee and a simulated network, Relaybox has ${rate(PG_BOSS)} times the rate of pg-boss, and ${rate(GRAPHILE)} times that of graphile-worker. ` +
-    `One message alone takes ${shown(timeAgainst(peer, alone), 2)} times as long as with graphile-worker. ` +
-    `If a job may write twice, graphile-worker has ${shown(1 / single(GRAPHILE_TWICE).ratio, 2)} times our rate. ` +
-    `[Speed](${MANUAL}) has the method and all figures.`
-  );
+/** The README's table. The first group of batches writes each with one statement. */
+function headlines(races: readonly RaceRow[]): string[] {
+  const rate = (name: string, batched: boolean): string => {
+    const row = races.find((each) => each.name === name && (each.work !== SINGLE) === batched);
+    return shown((row ?? assert.fail(name)).perSecond);
+  };
+  return [
+    '| Messages a second | Single messages | Batches of 50, in one statement |',
+    '| --- | --: | --: |',
+    `| Relaybox | ${rate('`inboxHandler`', false)} | ${rate('`inboxBatchHandler`', true)} |`,
+    `| pg-boss | ${rate(PG_BOSS, false)} | ${rate(PG_BOSS, true)} |`,
+    `| graphile-worker, in a transaction that you write | ${rate(GRAPHILE, false)} | |`,
+    `| graphile-worker, if a crash may repeat a write | ${rate(GRAPHILE_TWICE, false)} | |`,
+  ];
 }
 
 function raceTable(races: readonly RaceRow[]): string[] {
@@ -194,7 +195,8 @@ function raceTable(races: readonly RaceRow[]): string[] {
     const [group, against] = races[n - 1]?.work === work ? ['', ratio.toFixed(2)] : [work, ''];
     return `| ${group} | ${name} | ${against} | ${trips.toFixed(2)} | ${shown(perSecond)} |`;
   });
-  const head = '| Work | Worker | Ratio | Round trips for each message | Messages a second |';
+  const head =
+    "| Work | Worker | Relaybox's rate ÷ this rate | Round trips for each message | Messages a second |";
   return [head, '|---|---|--:|--:|--:|', ...rows];
 }
 
@@ -210,7 +212,11 @@ function aloneTable(alone: readonly Latency[]): string[] {
       alone[n - 1]?.network === network ? ['', timeAgainst(row, alone).toFixed(2)] : [network, ''];
     return `| ${group} | ${name} | ${against} | ${shown(p50Ms, 2)} | ${shown(p99Ms, 2)} |`;
   });
-  return ['| Network | Worker | Ratio | p50, ms | p99, ms |', '|---|---|--:|--:|--:|', ...rows];
+  return [
+    "| Network | Worker | Relaybox's time ÷ this time | p50, ms | p99, ms |",
+    '|---|---|--:|--:|--:|',
+    ...rows,
+  ];
 }
 
 function latencyTable(heading: string, latencies: readonly Latency[]): string[] {

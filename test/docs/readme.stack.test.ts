@@ -8,7 +8,7 @@ import { local } from '../support/local.ts';
 
 /** Runs the block of CDK code in a stack that has what the README asks for. Returns the assembly's folder. */
 async function synthesise(folder: string): Promise<string> {
-  const code = readFileSync(`${folder}/3.ts`, 'utf8')
+  const code = readFileSync(`${folder}/4.ts`, 'utf8')
     .replace('\n\n', '\nexport function write({ cluster, alarmTopic }) {\n')
     .replaceAll(/'([\w-]+\.ts)'/g, `'${folder}/$1'`);
   writeFileSync(`${folder}/stack.ts`, `${code}}`);
