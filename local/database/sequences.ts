@@ -2,8 +2,8 @@
 import { query } from './database.ts';
 
 /**
- * Altering a sequence gives the transaction a copy of it, which the rollback throws away. That fails for a sequence that
- * has another owner, or that an open transaction uses.
+ * Makes a rollback undo `nextval` too. It alters each sequence without changing it, which gives the transaction a copy that
+ * the rollback throws away. It skips a sequence that has another owner, or that an open transaction uses.
  */
 export const COPY_SEQUENCES = `DO $$ DECLARE one record; BEGIN
   SET LOCAL lock_timeout = '200ms';

@@ -17,7 +17,7 @@ export function failureShape(value: unknown): string | undefined {
   try {
     return shapeOf(value, 0);
   } catch {
-    // An entity may have getters that throw, and a search for a warning must not fail its message.
+    // A returned ORM entity may have getters that throw. This check only leads to a warning, so it must not fail the message.
     return undefined;
   }
 }

@@ -31,7 +31,7 @@ export function unlessLocked(
   return change.catch((error: unknown) => (engine.isLockTimeout(error) ? undefined : Promise.reject(error)));
 }
 
-/** Limits of a wait that may last `waitMs`. It still pauses now and then, so that a shutdown can end it. */
+/** The limits for waiting up to `waitMs` for a lock. The lock's own limit is shorter, so that the caller can notice a shutdown between two tries. */
 function patientLimits(waitMs: number): TransactionLimits {
   return { ...keyLimits, lockMs: Math.min(waitMs, settlingLimits.lockMs), statementMs: waitMs };
 }
