@@ -43,6 +43,7 @@ const leftOut = new Map<string, Record<string, string>>([
 /** Reads that expect a column to be absent, because one reader serves several statements. */
 const absent = [
   /^(?:claim.*|probe) reads token in .*\/lease-keys\.ts$/,
+  /^(?:claim.*|probe) reads only_kind in .*\/store\/taken\.ts$/,
   /^mark reads (?:next_type|held) in .*\/inbox\/settle\.ts$/,
   /^release reads ended in .*\/store\/settle\.ts$/,
 ];
