@@ -30,6 +30,8 @@ const differences: readonly { calls: RegExp; postgres?: string[]; sqlServer?: st
   { calls: /^outbox\.survey/, postgres: ['floored', 'has_work', 'wrong_floor'] },
   // SQL Server's `bytes` are counted in JavaScript. Only its scan can overtake, and `count` comes from parking that row.
   { calls: /^outbox\.read/, postgres: ['bytes'], sqlServer: ['count', 'overtakes'] },
+  // Only PostgreSQL's claims say whether the other kind of message is due.
+  { calls: /^inbox\.claim(?:Unkeyed|Heads)/, postgres: ['only_kind'], sqlServer: ['place'] },
   { calls: /^inbox\.claim/, sqlServer: ['place'] },
   { calls: /^operations\.pause/, postgres: ['paused_by', 'paused_reason'] },
   // `ended` tells apart the rows of one id in PostgreSQL's archive.
