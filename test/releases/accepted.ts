@@ -70,6 +70,7 @@ export const acceptedInApi: Accepted = {
   ],
   '0.8.0': [[/ defineMessages is gone or/, GENERIC]],
   '0.9.0': [[/ defineMessages is gone or/, GENERIC]],
+  '0.10.0': [[/ defineMessages is gone or/, GENERIC]],
 };
 
 export const acceptedInCli: Accepted = {
