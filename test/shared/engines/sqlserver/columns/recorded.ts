@@ -51,7 +51,7 @@ export function selectedOnly(misses: Miss[] = []): Answering {
 
 function caller(): string {
   const files = new Error().stack?.match(/(?<!test\/)shared\/[\w/-]+\.ts(?=:)/g) ?? [];
-  return files.find((file) => file !== 'shared/operations/rows.ts') ?? '';
+  return files.find((file) => file !== 'shared/operations/port/rows.ts') ?? '';
 }
 
 /** Every statement once. The usual answers and these lead down different paths, so the recorders run with both. */
