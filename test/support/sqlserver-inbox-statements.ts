@@ -11,6 +11,7 @@ import { sequenceDrift } from '../../shared/engines/sqlserver/schema/check.ts';
 import { SkippedKeys } from '../../shared/inbox/store/skipped-keys.ts';
 import { asClaimedInbox, type ClaimedInboxMessage } from '../../shared/inbox/store/store.ts';
 import { operate } from '../../shared/operations/operate.ts';
+import { scansOf } from '../../shared/operations/reading/find/scans.ts';
 import { inboxRow } from '../../shared/store-suite/inbox/harness.ts';
 import type { Transaction } from '../../shared/transaction/transaction.ts';
 import { type Answering, asGiven, MARK, type Sent, names as usualNames } from './sqlserver-statements.ts';
@@ -256,6 +257,13 @@ export async function inboxStatements(names = usualNames, answering = asGiven): 
   );
   await run('replay', () => replays.inbox([ID], until, () => [ID]));
   await run('discard', () => operations.inbox.discard([ID], MARK));
+  for (const lane of [{}, { destination: MARK }, { messageType: MARK }]) {
+    for (const scan of scansOf({ ...lane, limit: 9 }, { since: until, until })) {
+      const after = scan.sort.map((column) => (column === 'time' ? until : ID));
+      await run('find', () => operations.scan(scan));
+      await run('find', () => operations.scan({ ...scan, after, bytes: 9 }));
+    }
+  }
   const { erasures } = operations;
   await run('erase', () => erasures.hidesRows('inbox'));
   for (const table of ['inbox', 'outbox', 'outboxArchive'] as const) {

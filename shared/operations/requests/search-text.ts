@@ -1,4 +1,4 @@
-/** The text that `erase` searches for. It is personal data. */
+/** The text that `erase` and `find` search for. It is personal data. */
 import { unpadded } from '../../core/pasted.ts';
 import { folded, lowered } from './fold.ts';
 
@@ -60,8 +60,17 @@ export function searchWarnings(search: string): string[] {
 
 /** Whether a stored text contains the search text: however it was typed, and however often JSON or a URL has escaped it. */
 export function contains(stored: string | null, search: string): boolean {
+  return searcher(search)(stored);
+}
+
+/** `contains`, for many stored texts. */
+export function searcher(search: string): (stored: string | null) => boolean {
   const matches = matcherOf(search);
-  let text = stored ?? '';
+  return (stored) => matchesUnescaped(stored ?? '', matches);
+}
+
+function matchesUnescaped(stored: string, matches: (text: string) => boolean): boolean {
+  let text = stored;
   for (let escapes = 0; escapes <= MAX_ESCAPES; escapes++) {
     if (matches(text)) return true;
     const plainer = unescaped(text);
@@ -79,7 +88,7 @@ export function hiding(text: string, search: string | undefined): string {
 }
 
 /**
- * Returns an erase request's fields for the audit log, with personal data hidden. That covers `containing`, `error`
+ * Returns a search's fields for the audit log, with personal data hidden. That covers `containing`, `error`
  * and `partitionKey`, wherever their values appear.
  */
 export function concealed<Fields extends Readonly<Record<string, unknown>>>(fields: Fields): Fields {

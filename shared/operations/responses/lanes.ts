@@ -128,4 +128,9 @@ export interface StatusResponse {
   readonly lanes: readonly LaneStatus[];
   /** Some lanes are not shown. */
   readonly more: boolean;
+  /**
+   * @internal The requests that this release knows. Releases before 0.11.0 don't send it. A client that polls must look
+   * here first, because a refused request counts as an error of the function, and trips its alarm.
+   */
+  readonly commands?: readonly string[];
 }

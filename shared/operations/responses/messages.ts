@@ -51,6 +51,14 @@ export interface ListResponse {
   readonly next: string | null;
 }
 
+export interface FindResponse extends ListResponse {
+  /**
+   * The finished messages were searched back to this time, after all unfinished and Failed ones. Null if the search has
+   * not got that far.
+   */
+  readonly searchedTo: string | null;
+}
+
 /** Failed messages whose reasons look alike. */
 export interface FailureGroup {
   /** Pass this as `group` to list, requeue or discard them. */

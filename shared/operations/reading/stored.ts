@@ -1,14 +1,14 @@
-import { parseObject } from '../../../message/envelope/json.ts';
-import { names } from '../../../message/envelope/names.ts';
-import { isUuid } from '../../../message/id.ts';
-import { State } from '../../../message/message.ts';
-import { ERASED_TEXT, type MessageTable, type Remnant } from '../../port/erasures.ts';
-import { originalHeader } from '../../port/port.ts';
-import type { Row } from '../../port/rows.ts';
-import { laneOf } from '../../reading/list.ts';
-import type { Box, LaneName } from '../../responses/index.ts';
+import { parseObject } from '../../message/envelope/json.ts';
+import { names } from '../../message/envelope/names.ts';
+import { isUuid } from '../../message/id.ts';
+import { State } from '../../message/message.ts';
+import { ERASED_TEXT, type MessageTable, type Remnant } from '../port/erasures.ts';
+import { originalHeader } from '../port/port.ts';
+import type { Row } from '../port/rows.ts';
+import type { Box, LaneName } from '../responses/index.ts';
+import { laneOf } from './list.ts';
 
-/** A row of a table of messages, as `erase` sees it. */
+/** A row of a table of messages, as `erase` and `find` see it. */
 export interface StoredMessage {
   readonly table: MessageTable;
   readonly id: string;
@@ -77,6 +77,11 @@ export function storedMessage(table: MessageTable, row: Row): StoredMessage {
         state === State.Discarded ? `${ERASED_TEXT}${repairedId ? `\nRequeued as ${repairedId}` : ''}` : null,
     },
   };
+}
+
+/** Every text that a search looks at. */
+export function textsOf({ contents, identity }: StoredMessage): (string | null)[] {
+  return [...contents, ...Object.values(identity)];
 }
 
 function placeOf(state: number, erased: boolean): StoredMessage['place'] {

@@ -1,0 +1,29 @@
+import * as v from 'valibot';
+import { fromText, whole } from '../../../core/input.ts';
+import type { ScanQuery } from '../../port/port.ts';
+import { demand } from '../../requests/requests.ts';
+import { sortValues } from '../list.ts';
+
+/** The sort values of the last row that a scan has dealt with. It is empty at the start, and null at the end. */
+export type Position = readonly string[] | null;
+
+/** How far a search has got. It holds nothing of the search text. */
+export interface Cursor {
+  /** By the database's clock. Ages count from here, so that the period does not move during a long search. */
+  readonly startMs: number;
+  /** One for each scan. */
+  readonly positions: Position[];
+}
+
+export function encodeCursor({ startMs, positions }: Cursor): string {
+  return Buffer.from(JSON.stringify([startMs, positions])).toString('base64url');
+}
+
+export function decodeCursor(text: string, scans: readonly ScanQuery[]): Cursor {
+  const position = (scan: ScanQuery) => v.nullable(v.union([v.strictTuple([]), sortValues(scan)]));
+  const parts = v.strictTuple([whole(0, Date.UTC(9999)), v.strictTuple(scans.map(position))]);
+  const parsed = v.safeParse(fromText(parts), Buffer.from(text, 'base64url').toString());
+  demand(parsed.success, 'The cursor must come from an earlier page of the same search.');
+  const [startMs, positions] = parsed.output;
+  return { startMs, positions };
+}

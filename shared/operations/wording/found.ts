@@ -1,0 +1,12 @@
+import type { ListedMessage } from '../responses/index.ts';
+
+/** When a message ended, or when it was created if it hasn't. */
+export function timeOf({ endedAt, createdAt }: ListedMessage): string {
+  return endedAt ?? createdAt;
+}
+
+/** A search meets a message twice if it ends meanwhile. The later sight of it counts. */
+export function newestFirst(messages: readonly ListedMessage[]): ListedMessage[] {
+  const distinct = new Map(messages.map((message) => [`${message.lane.box} ${message.id}`, message]));
+  return [...distinct.values()].sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
+}
