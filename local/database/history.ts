@@ -7,7 +7,7 @@ import { errorText } from '../../shared/core/error-text.ts';
 import { readInput } from '../../shared/core/input.ts';
 import { readJsonFile } from '../../shared/core/outside-text.ts';
 import { warnOnce } from '../../shared/core/warn.ts';
-import { type Script, scriptsAt } from '../../shared/testing/migrations/run.ts';
+import { type Script, scriptsAt } from '../../shared/migrations/read/files.ts';
 import { query } from './database.ts';
 
 /** Drizzle's files go into its own table, so that `drizzle-kit migrate` and the app's migrator agree with us. */

@@ -2,10 +2,11 @@
 import { errorText } from '../../shared/core/error-text.ts';
 import { UsageError } from '../../shared/core/errors.ts';
 import { withoutBom } from '../../shared/core/outside-text.ts';
+import { type Script, scriptsAt } from '../../shared/migrations/read/files.ts';
+import { type ScriptSyntax, type Step, stepsOf } from '../../shared/migrations/read/script.ts';
 import { dialectOf } from '../../shared/testing/database.ts';
 import type { Dialect } from '../../shared/testing/dialect.ts';
-import { runScript, type Script, scriptsAt } from '../../shared/testing/migrations/run.ts';
-import { type ScriptSyntax, type Step, stepsOf } from '../../shared/testing/migrations/script.ts';
+import { runScript } from '../../shared/testing/run-script.ts';
 import { type EngineName, hasTables, runSqlFiles } from './database.ts';
 import { entriesAt, pendingOf, record } from './history.ts';
 import { COPY_SEQUENCES, keepingSequences } from './sequences.ts';

@@ -2,10 +2,10 @@ import { randomBytes } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import type { TableNames } from '../core/tables.ts';
 import type { DriverRow } from '../core/values.ts';
+import { isSqlText, type Script, scriptsAt } from '../migrations/read/files.ts';
 import type { Dialect } from './dialect.ts';
-import { isSqlText } from './migrations/files.ts';
-import { runScript, type Script, scriptsAt } from './migrations/run.ts';
 import type { LocalPostgres } from './postgres.ts';
+import { runScript } from './run-script.ts';
 
 /** SQL text, a `.sql` file, a folder of them (run in name order), or a function that runs your own migration tool. */
 export type Migration = string | URL | ((database: { readonly url: string }) => unknown);

@@ -5,8 +5,8 @@ import { postgresNames } from '../engines/postgres/names.ts';
 import { migrate } from '../engines/postgres/schema/migrate.ts';
 import { postgres } from '../lambda/postgres/engine.ts';
 import type { Engine } from '../lambda/runtime/engine.ts';
-import { psql } from './migrations/psql.ts';
-import type { ScriptSyntax } from './migrations/script.ts';
+import { psql } from '../migrations/read/psql.ts';
+import type { ScriptSyntax } from '../migrations/read/script.ts';
 
 /** What a test database needs from its engine. */
 export interface Dialect {

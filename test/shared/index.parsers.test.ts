@@ -13,9 +13,9 @@ import { tokens } from '../../shared/engines/postgres/driver/tx/tokens.ts';
 import { resolveSettings as resolveSqlServer } from '../../shared/engines/sqlserver/driver/connection-settings.ts';
 import * as sqlServer from '../../shared/engines/sqlserver/driver/tx/control.ts';
 import { readRecord } from '../../shared/message/envelope/read.ts';
-import { psql } from '../../shared/testing/migrations/psql.ts';
-import { stepsOf } from '../../shared/testing/migrations/script.ts';
-import { sqlcmd } from '../../shared/testing/migrations/sqlcmd.ts';
+import { psql } from '../../shared/migrations/read/psql.ts';
+import { stepsOf } from '../../shared/migrations/read/script.ts';
+import { sqlcmd } from '../../shared/migrations/read/sqlcmd.ts';
 import { readSql } from '../support/read-sql.ts';
 
 function holds<Input>(name: string, inputs: fc.Arbitrary<Input>, check: (input: Input) => void): void {

@@ -1,38 +1,14 @@
 /** Runs the application's own migrations, for `testRelaybox` and `relaybox local`. */
-import { readFileSync } from 'node:fs';
-import { errorText } from '../../core/error-text.ts';
-import { ConfigurationError } from '../../core/errors.ts';
-import { readTextFile, withoutBom } from '../../core/outside-text.ts';
-import { warnOnce } from '../../core/warn.ts';
-import type { Dialect } from '../dialect.ts';
-import { sqlFiles } from './files.ts';
-import { stepsOf } from './script.ts';
-
-export interface Script {
-  /** What an error calls it. */
-  readonly name: string;
-  readonly text: string;
-}
+import { errorText } from '../core/error-text.ts';
+import { ConfigurationError } from '../core/errors.ts';
+import { withoutBom } from '../core/outside-text.ts';
+import { warnOnce } from '../core/warn.ts';
+import type { Script } from '../migrations/read/files.ts';
+import { stepsOf } from '../migrations/read/script.ts';
+import type { Dialect } from './dialect.ts';
 
 /** PostgreSQL's code for an unknown role or setting. */
 const UNDEFINED_OBJECT = '42704';
-
-/** The scripts of a file or a folder. */
-export function scriptsAt(path: string): Script[] {
-  return sqlFiles(path).map((name) => ({ name, text: readScript(name) }));
-}
-
-/** A code page garbles text for good, except in a comment. */
-function readScript(path: string): string {
-  try {
-    return readTextFile(path);
-  } catch (error) {
-    const text = readFileSync(path, 'utf8');
-    if (/[\0\uFFFD]/.test(text.replace(/('[^']*')|--.*|\/\*[\s\S]*?\*\//g, '$1'))) throw error;
-    warnOnce(`A comment in ${path} is not UTF-8. Save the file as UTF-8.`);
-    return text;
-  }
-}
 
 /** Each script gets a session of its own, because a dump empties the search path. */
 export async function runScript(dialect: Dialect, url: string, { name, text }: Script): Promise<void> {

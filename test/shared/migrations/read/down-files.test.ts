@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { withoutDownFiles } from '../../../../shared/testing/migrations/down-files.ts';
+import { withoutDownFiles } from '../../../../shared/migrations/read/down-files.ts';
 import { scratchFolder } from '../../../support/scratch.ts';
 import { watchWarnings } from '../../../support/warnings.ts';
 

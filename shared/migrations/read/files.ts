@@ -1,9 +1,16 @@
 /** Finds the application's migration files, as its migration tool would. */
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { ConfigurationError } from '../../core/errors.ts';
+import { readTextFile } from '../../core/outside-text.ts';
 import { warnOnce } from '../../core/warn.ts';
 import { withoutDownFiles } from './down-files.ts';
+
+export interface Script {
+  /** What an error calls it. */
+  readonly name: string;
+  readonly text: string;
+}
 
 const HIDDEN = /(?:^|\/)\./;
 const OTHER_FORMAT = /\.(?:[cm]?[jt]s|py|rb|cs|go|java|php|xml|ya?ml)$/i;
@@ -41,4 +48,21 @@ export function sqlFiles(path: string): string[] {
 /** To Flyway, `V1_2` and `V1.2` are one version. */
 function sortable(name: string): string {
   return name.replace(/(?<=^|\/)V\d+(?:[._]\d+)*(?=__)/, (version) => version.replaceAll('_', '.'));
+}
+
+/** The scripts of a file or a folder. */
+export function scriptsAt(path: string): Script[] {
+  return sqlFiles(path).map((name) => ({ name, text: readScript(name) }));
+}
+
+/** A code page garbles text for good, except in a comment. */
+function readScript(path: string): string {
+  try {
+    return readTextFile(path);
+  } catch (error) {
+    const text = readFileSync(path, 'utf8');
+    if (/[\0\uFFFD]/.test(text.replace(/('[^']*')|--.*|\/\*[\s\S]*?\*\//g, '$1'))) throw error;
+    warnOnce(`A comment in ${path} is not UTF-8. Save the file as UTF-8.`);
+    return text;
+  }
 }
