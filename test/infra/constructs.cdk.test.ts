@@ -238,7 +238,7 @@ describe('the migration', () => {
     const template = Template.fromStack(stack);
     const triggers = template.findResources('Custom::Trigger');
     const [triggerId = '', trigger] = Object.entries(triggers)[0] ?? [];
-    expect(trigger?.['Properties']).toMatchObject({ InvocationType: 'RequestResponse', Timeout: '300000' });
+    expect(trigger?.['Properties']).toMatchObject({ InvocationType: 'RequestResponse', Timeout: '900000' });
     const needed: string[] = trigger?.['DependsOn'];
     expect(needed.some((id) => id.startsWith('ClusterWriter'))).toBe(true);
     expect(needed.some((id) => /^ClusterSecurityGroupfromOrdersRelayboxNetwork/.test(id))).toBe(true);
