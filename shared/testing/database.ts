@@ -1,8 +1,13 @@
 import { randomBytes } from 'node:crypto';
+import { statSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { errorText } from '../core/error-text.ts';
 import type { TableNames } from '../core/tables.ts';
 import type { DriverRow } from '../core/values.ts';
+import { warnOnce } from '../core/warn.ts';
+import { readFolder } from '../migrations/folder/read-folder.ts';
 import { isSqlText, type Script, scriptsAt } from '../migrations/read/files.ts';
+import { psql } from '../migrations/read/psql.ts';
 import type { Dialect } from './dialect.ts';
 import type { LocalPostgres } from './postgres.ts';
 import { runScript } from './run-script.ts';
@@ -40,7 +45,7 @@ export async function createDatabase(
     const { query, migrate, end } = dialect.connect(url);
     cleanUps.push(end);
     const steps = migrations.flatMap<Script | OwnTool>((each) =>
-      typeof each === 'function' ? each : scriptsOf(each),
+      typeof each === 'function' ? each : scriptsOf(each, dialect),
     );
     // A dump of a database that Relaybox runs on would fail if the tables were there already.
     const dumped = steps.some((step) => 'text' in step && createsTable(step.text, dialect.names.outbox));
@@ -78,7 +83,20 @@ async function startEmbedded(): Promise<LocalPostgres> {
   return { url, stop: () => server.stop().finally(forget) };
 }
 
-function scriptsOf(source: string | URL): Script[] {
-  if (typeof source !== 'string') return scriptsAt(fileURLToPath(source));
-  return isSqlText(source) ? [{ name: 'The SQL in migrations', text: source }] : scriptsAt(source);
+function scriptsOf(source: string | URL, dialect: Dialect): Script[] {
+  if (typeof source === 'string' && isSqlText(source))
+    return [{ name: 'The SQL in migrations', text: source }];
+  const path = typeof source === 'string' ? source : fileURLToPath(source);
+  const scripts = scriptsAt(path);
+  if (dialect.syntax === psql && scripts.length > 0 && statSync(path).isDirectory()) warnIfUndeployable(path);
+  return scripts;
+}
+
+/** It is only a warning, because another tool may deploy the folder, or it may hold seeds. */
+function warnIfUndeployable(folder: string): void {
+  try {
+    readFolder(folder);
+  } catch (error) {
+    warnOnce(`addMigration would refuse to deploy this folder without an entry. ${errorText(error)}`);
+  }
 }

@@ -11,6 +11,9 @@ export interface Names extends CommonNames {
   readonly bucket: string;
 }
 
+/** The record of `addMigration`'s SQL files. It lies beside the application's tables, and no step of ours creates it. */
+export const MIGRATIONS_TABLE = 'relaybox_migrations';
+
 const MAX_BYTES = 63;
 
 /** Resolves the tables' names. Throws `ConfigurationError` for a name that PostgreSQL would truncate or misread. */

@@ -53,7 +53,7 @@ export function blocksOf(statements: readonly Step[], oneByOne: boolean): Blocks
   return { cuts, warnings };
 }
 
-function controlOf(words: readonly string[]): 'begin' | 'commit' | 'rollback' | undefined {
+export function controlOf(words: readonly string[]): 'begin' | 'commit' | 'rollback' | undefined {
   const [first, second] = words;
   if (first === 'begin' || first === 'start') return 'begin';
   if (first === 'commit' || first === 'end') return 'commit';

@@ -16,6 +16,8 @@ const PLACE = /(?:^|\/)(?:(?:down|revert|verify|rollbacks?|undo)\/|rollback\.sql
 const DOWN = /[-_. ](?:down|rollback|revert|undo)\.sql$/i;
 /** Only these are judged by their code. Every release has run the others, unless an up file has their name. */
 const WORD_DOWN = /\bdown\.sql$/i;
+/** The name that Diesel gives to the down file in each migration's folder. */
+const BARE = /(?:^|\/)(?:down|rollback)\.sql$/i;
 const UP = /(?:[-_. ]up)?\.sql$/i;
 
 interface Verdict {
@@ -27,11 +29,16 @@ interface Verdict {
 /** Returns a file's code. It is only called where names cannot decide. */
 type Read = (name: string) => string;
 
+/** The files that may be up files. */
+interface Ups {
+  readonly all: readonly string[];
+  /** Those that can be the partner of a down file. */
+  near(name: string): readonly string[];
+}
+
 /** Leaves out the down files of a folder, and says which. `names` are relative to it. */
 export function withoutDownFiles(folder: string, names: readonly string[]): string[] {
-  const read: Read = (name) => codeAt(join(folder, name));
-  const ups = names.filter((name) => !isSure(name) && !PLACE.test(name));
-  const files = names.map((name) => ({ name, ...verdictOn(name, ups, read) }));
+  const files = verdictsOn(folder, names);
   const listOf = (runs: boolean, doubt?: Verdict['doubt']): string =>
     files
       .filter((file) => file.runs === runs && file.doubt === doubt)
@@ -58,20 +65,51 @@ export function withoutDownFiles(folder: string, names: readonly string[]): stri
   return files.filter(({ runs }) => runs).map(({ name }) => name);
 }
 
-function verdictOn(name: string, ups: readonly string[], read: Read): Verdict {
+/** Whether each of a folder's SQL files runs. */
+export function verdictsOn(
+  folder: string,
+  names: readonly string[],
+): (Verdict & { readonly name: string })[] {
+  const read: Read = (name) => codeAt(join(folder, name));
+  const all = names.filter((name) => !isSure(name) && !PLACE.test(name));
+  const ups = { all, near: indexOf(all) };
+  return names.map((name) => ({ name, ...verdictOn(name, ups, read) }));
+}
+
+/** Comparing each down file with each up file would take minutes in a large folder. */
+function indexOf(ups: readonly string[]): Ups['near'] {
+  const byFolder = Map.groupBy(ups, (up) => posix.dirname(up));
+  const byStem = Map.groupBy(ups, stemOf);
+  const byVersion = Map.groupBy(ups.filter(versionOf), versionOf);
+  const byStart = Map.groupBy(ups, (up) => up.replace(UP, ''));
+  return (name) => {
+    if (BARE.test(name)) return byFolder.get(posix.dirname(name)) ?? [];
+    const groups = [
+      byStem.get(stemOf(name)),
+      byVersion.get(versionOf(name)),
+      byStart.get(name.replace(DOWN, '')),
+    ];
+    return groups.flatMap((group) => group ?? []);
+  };
+}
+
+function verdictOn(name: string, ups: Ups, read: Read): Verdict {
   if (isSure(name))
-    return ups.some((up) => belongsTo(name, up)) ? { runs: false } : { runs: false, doubt: 'no up file' };
+    return ups.near(name).some((up) => belongsTo(name, up))
+      ? { runs: false }
+      : { runs: false, doubt: 'no up file' };
   if (PLACE.test(name)) return inPlace(name, ups, read);
   if (!DOWN.test(name)) return { runs: true };
-  return ups.some((up) => undoes(name, up)) ? { runs: false } : withEnding(name, ups, read);
+  const near = ups.near(name);
+  return near.some((up) => undoes(name, up)) ? { runs: false } : withEnding(name, near, read);
 }
 
 /** A file in a place for down files is one, unless it has no partner, and only builds what no other file removes. */
-function inPlace(name: string, ups: readonly string[], read: Read): Verdict {
-  const partners = ups.filter((up) => belongsTo(name, up));
+function inPlace(name: string, ups: Ups, read: Read): Verdict {
+  const partners = ups.near(name).filter((up) => belongsTo(name, up));
   if (partners.some((up) => stemOf(up) === stemOf(name))) return { runs: false };
   const code = read(name);
-  const buildsNew = effectOf(code) === 'builds' && !ups.some((up) => mayRestore(code, read(up)));
+  const buildsNew = effectOf(code) === 'builds' && !ups.all.some((up) => mayRestore(code, read(up)));
   if (buildsNew) return { runs: partners.length === 0, doubt: 'guessed' };
   return partners.length > 0 ? { runs: false } : { runs: false, doubt: 'no up file' };
 }
@@ -108,7 +146,7 @@ function undoes(name: string, up: string): boolean {
 
 /** A marked down file goes with a file of its version or its name, or with the other file of its folder. */
 function belongsTo(name: string, up: string): boolean {
-  if (/(?:^|\/)(?:down|rollback)\.sql$/i.test(name)) return sameFolder(name, up);
+  if (BARE.test(name)) return sameFolder(name, up);
   return stemOf(name) === stemOf(up) || sameVersion(name, up);
 }
 

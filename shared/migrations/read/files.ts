@@ -1,10 +1,11 @@
 /** Finds the application's migration files, as its migration tool would. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join, resolve, sep } from 'node:path';
 import { ConfigurationError } from '../../core/errors.ts';
 import { readTextFile } from '../../core/outside-text.ts';
 import { warnOnce } from '../../core/warn.ts';
 import { withoutDownFiles } from './down-files.ts';
+import { inOrder, isSql } from './names.ts';
 
 export interface Script {
   /** What an error calls it. */
@@ -14,8 +15,6 @@ export interface Script {
 
 const HIDDEN = /(?:^|\/)\./;
 const OTHER_FORMAT = /\.(?:[cm]?[jt]s|py|rb|cs|go|java|php|xml|ya?ml)$/i;
-/** Flyway runs its repeatable migrations after all others. */
-const REPEATABLE = /(?:^|\/)R__[^/]*$/;
 const SQL_START =
   /^\s*(?:--|\/\*|\\\w+\s|(?:select|insert|update|delete|create|alter|drop|with|set|do|comment|grant|exec)\s)/i;
 
@@ -26,17 +25,11 @@ export function isSqlText(source: string): boolean {
 }
 
 /** The file itself, or a folder's migrations in order: `2_x.sql` before `10_x.sql`. */
-export function sqlFiles(path: string): string[] {
+function sqlFiles(path: string): string[] {
   if (!existsSync(path)) throw new ConfigurationError(`There are no migrations at ${resolve(path)}`);
   if (!statSync(path).isDirectory()) return [path];
-  const all = readdirSync(path, { recursive: true, encoding: 'utf8' })
-    .map((name) => name.replaceAll('\\', '/'))
-    .filter((name) => !HIDDEN.test(name));
-  const { compare } = new Intl.Collator('en', { numeric: true });
-  const sql = all.filter((name) => /\.sql$/i.test(name) && statSync(join(path, name)).isFile());
-  const files = withoutDownFiles(path, sql).sort(
-    (a, b) => Number(REPEATABLE.test(a)) - Number(REPEATABLE.test(b)) || compare(sortable(a), sortable(b)),
-  );
+  const all = filesIn(path);
+  const files = withoutDownFiles(path, all.filter(isSql)).sort(inOrder);
   if (files.length > 0) return files.map((name) => join(path, name));
   const none = `There is no .sql migration in ${resolve(path)}`;
   const other = all.find((name) => OTHER_FORMAT.test(name));
@@ -45,9 +38,12 @@ export function sqlFiles(path: string): string[] {
   return [];
 }
 
-/** To Flyway, `V1_2` and `V1.2` are one version. */
-function sortable(name: string): string {
-  return name.replace(/(?<=^|\/)V\d+(?:[._]\d+)*(?=__)/, (version) => version.replaceAll('_', '.'));
+/** The names of all files in a folder and its subfolders, except for hidden ones. */
+export function filesIn(folder: string): string[] {
+  return readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .map((name) => name.replaceAll(sep, '/'))
+    .filter((name) => !HIDDEN.test(name))
+    .filter((name) => !statSync(join(folder, name), { throwIfNoEntry: false })?.isDirectory());
 }
 
 /** The scripts of a file or a folder. */
@@ -56,7 +52,7 @@ export function scriptsAt(path: string): Script[] {
 }
 
 /** A code page garbles text for good, except in a comment. */
-function readScript(path: string): string {
+export function readScript(path: string): string {
   try {
     return readTextFile(path);
   } catch (error) {

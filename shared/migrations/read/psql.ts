@@ -10,10 +10,10 @@ const HARMLESS =
 const COPY = /^\s*COPY\s+(\S.*?)\sFROM\s+stdin\b(.*)/i;
 const DUMP = /^-- PostgreSQL database dump/m;
 /** PostgreSQL runs the statements of one call in one transaction. These scripts are not written for that. */
-const ONE_BY_ONE =
-  /^\\set ON_ERROR_STOP|\bindex\s+concurrently\b|^vacuum\b|^--.*(?:transaction:false|\+goose no transaction|notransaction)/im;
+const MARKED = /^\\set ON_ERROR_STOP|^--.*(?:transaction:false|\+goose no transaction|notransaction)/im;
+const NO_TRANSACTION = /\bindex\s+concurrently\b|^vacuum\b/im;
 /** The codes for a statement such as VACUUM, a new enum value, pending triggers and a procedure that commits. */
-const NEEDS_COMMIT = ['25001', '55P04', '55006', '2D000'];
+export const NEEDS_COMMIT: readonly string[] = ['25001', '55P04', '55006', '2D000'];
 const MAY_UNDO = /\b(?:begin|start|rollback|abort)\b/i;
 const OF_OTHER_SERVER = /^(?:SET|GRANT|REVOKE|ALTER DEFAULT PRIVILEGES)\b|^ALTER .* OWNER TO /;
 
@@ -34,7 +34,7 @@ export const psql: ScriptSyntax = {
   finish(steps, script) {
     if (DUMP.test(script))
       return callsOf(steps, true).map((step) => ({ ...step, ofOtherServer: OF_OTHER_SERVER.test(step.sql) }));
-    if (ONE_BY_ONE.test(script)) return callsOf(steps, true);
+    if (MARKED.test(script) || NO_TRANSACTION.test(script)) return callsOf(steps, true);
     return MAY_UNDO.test(script) ? callsOf(steps, false) : [...steps];
   },
   adviceFor(code, step) {
@@ -42,6 +42,11 @@ export const psql: ScriptSyntax = {
     return 'Relaybox runs these statements in one transaction. To run them one by one, as psql does, begin the file with the line "-- transaction:false"';
   },
 };
+
+/** True for a dump, and for a script whose up half is marked to commit after each statement. */
+export function asksForCommits(script: string): boolean {
+  return DUMP.test(script) || MARKED.test(script.replace(/^--\s*\+?migrate[: ]down\b.*/gim, ''));
+}
 
 /** Unless `oneByOne` is set, statements stay together where they can, because `ON COMMIT DROP` and `LOCK` need that. */
 function callsOf(steps: readonly Step[], oneByOne: boolean): Step[] {
@@ -81,7 +86,7 @@ function literalOf(field: string): string {
 }
 
 /** Cuts at each semicolon, but not inside a rule's parentheses or a function's BEGIN ATOMIC. */
-function statementsOf({ sql, line: firstLine }: Step): Step[] {
+export function statementsOf({ sql, line: firstLine }: Step): Step[] {
   const starts: number[] = [];
   let depth = 0;
   let previous = ';';

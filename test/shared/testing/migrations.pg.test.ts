@@ -1,5 +1,3 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
 import pg from 'pg';
 import { afterAll, describe, expect, inject, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
@@ -10,20 +8,12 @@ import { migrationSql } from '../../../shared/engines/postgres/schema/migration-
 import { inboxHandler, sqsConsumer } from '../../../shared/lambda/postgres/index.ts';
 import { sqsEvent, testRelaybox } from '../../../shared/testing/index.ts';
 import { createDatabase } from '../../support/database.ts';
-import { scratchFolder } from '../../support/scratch.ts';
+import { folderOf } from '../../support/folders.ts';
+import { watchWarnings } from '../../support/warnings.ts';
 
 const url = inject('postgresUrl');
 const box = await testRelaybox({ url });
 afterAll(() => box.close());
-
-function folderOf(files: Record<string, string | Buffer>): string {
-  const folder = scratchFolder();
-  for (const [name, content] of Object.entries(files)) {
-    mkdirSync(dirname(`${folder}/${name}`), { recursive: true });
-    writeFileSync(`${folder}/${name}`, content);
-  }
-  return folder;
-}
 
 async function emptyDatabase() {
   const database = await createDatabase();
@@ -153,4 +143,12 @@ test('too many keys leave the transaction usable, and a full lock table names se
     code: 'RELAYBOX_TRANSACTION',
     message: expect.stringContaining('serializeKeys'),
   });
+});
+
+test('the kit runs a folder that a deployment would refuse, and warns of its file', async () => {
+  const warnings = watchWarnings();
+  const own = await testRelaybox({ url, migrations: folderOf({ 'tables.sql': 'CREATE TABLE notes ()' }) });
+  onTestFinished(() => own.close());
+  expect(await own.query('TABLE notes')).toEqual([]);
+  expect(warnings()).toEqual([expect.stringMatching(/would refuse.*tables\.sql has no number/)]);
 });

@@ -46,7 +46,7 @@ export class MigrationLock {
   /** Polls, because a waiting lock request holds a snapshot, and the other migration's index builds would wait for it. */
   async take(waitSeconds: number): Promise<boolean> {
     const session = await ask(this.#worker, PROCESS_ID);
-    if (session !== announcedProcessId(this.#worker.client)) await this.#openHolder(session);
+    if (session !== announcedProcessId(this.#worker.client)) await this.#openHolder();
     const attempt = `pg_try_advisory${this.#holder === this.#worker ? '' : '_xact'}_lock(${this.#key})`;
     const until = performance.now() + waitSeconds * 1000;
     while (!(await ask(this.#holder, attempt))) {
@@ -77,29 +77,30 @@ export class MigrationLock {
   }
 
   /** The transaction holds no snapshot between its statements. The server ends it if the function freezes. */
-  async #openHolder(session: unknown): Promise<void> {
+  async #openHolder(): Promise<void> {
     const what = 'A migration through a pooler needs two connections, but the second did not open';
     this.#holder = await within(2 * LOOKUP_MS, () => borrow(this.#source), what);
     this.pooled = true;
-    if (!this.#worker.host?.proxy) this.pooled = !(await this.#keeps(session));
+    if (!this.#worker.host?.proxy) this.pooled = !(await keepsSession(this.#worker, this.#holder));
     const text = `BEGIN ISOLATION LEVEL READ COMMITTED; ${transactionTimeoutSql("'0'", true)};
       SET LOCAL idle_in_transaction_session_timeout = ${clampMs(timeLimit(Number.POSITIVE_INFINITY))}`;
     await run(this.#holder, LOOKUP_MS, { text });
   }
+}
 
-  /**
-   * True if the worker has this session to itself. A pooler that prefers its latest session lends it to the holder, and
-   * one that rotates its sessions moves the worker between two statements.
-   */
-  async #keeps(session: unknown): Promise<boolean> {
-    for (let turn = 0; turn < TURNS; turn++) {
-      for (const connection of [this.#worker, this.#worker, this.#holder]) {
-        const same = (await ask(connection, PROCESS_ID)) === session;
-        if (same !== (connection === this.#worker)) return false;
-      }
+/**
+ * True if the worker has its session to itself. A pooler that prefers its latest session lends it to the other connection,
+ * and one that rotates its sessions moves the worker between two statements.
+ */
+export async function keepsSession(worker: Connection, other: Connection): Promise<boolean> {
+  const session = await ask(worker, PROCESS_ID);
+  for (let turn = 0; turn < TURNS; turn++) {
+    for (const connection of [worker, worker, other]) {
+      const same = (await ask(connection, PROCESS_ID)) === session;
+      if (same !== (connection === worker)) return false;
     }
-    return true;
   }
+  return true;
 }
 
 async function ask(connection: Connection, call: string): Promise<unknown> {

@@ -1,0 +1,34 @@
+import { withDeployError } from '../../core/deploy-error.ts';
+import { errorText } from '../../core/error-text.ts';
+import { ConfigurationError } from '../../core/errors.ts';
+import { connect } from '../../engines/postgres/driver/connections.ts';
+import { postgresNames } from '../../engines/postgres/names.ts';
+import { applyFolder } from '../../migrations/apply/apply-folder.ts';
+import type { Folder } from '../../migrations/folder/folder.ts';
+import { type InvocationContext, invocation } from '../runtime/invocation.ts';
+import { connectionSettings } from '../settings/database.ts';
+import { readSettings, type Settings } from '../settings/environment.ts';
+
+type FolderFunction = (event: unknown, context?: InvocationContext) => Promise<{ ran: string[] }>;
+
+/** The function of `addMigration` without `entry`. It ignores its event, so invoking it is no way into the database. */
+export function folderFunction(
+  folder: Folder,
+  settings?: Pick<Settings, 'database' | 'tables'>,
+): FolderFunction {
+  const apply: FolderFunction = (_event, context) =>
+    invocation(context, async ({ deadline, telemetry: { logger } }) => {
+      const { database, tables } = settings ?? readSettings();
+      const seconds = ('url' in database ? undefined : database.connectSeconds) ?? 30;
+      const source = connect(connectionSettings(database, 'postgres'), { connectTimeoutMs: seconds * 1000 });
+      try {
+        return { ran: await applyFolder(source, { folder, names: postgresNames(tables), deadline, logger }) };
+      } finally {
+        await source.end();
+      }
+    });
+  // Such an error has masked what it quotes. Masking it again could take a file's name for a secret, and cut off the rest.
+  return withDeployError(apply, (error) =>
+    error instanceof ConfigurationError ? error.message : errorText(error),
+  );
+}

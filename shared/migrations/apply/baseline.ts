@@ -1,0 +1,115 @@
+/**
+ * Decides how a folder without a record begins. A baseline counts only where the tables are, so a new stage still runs
+ * every file. A file as the baseline never lets a numbered file run, and `none` never lets a table be created again. So
+ * either can stay in the stack.
+ */
+import { ConfigurationError } from '../../core/errors.ts';
+import type { Names } from '../../engines/postgres/names.ts';
+import { type Folder, NO_BASELINE, type SqlFile } from '../folder/folder.ts';
+import type { TableName } from '../folder/tables.ts';
+import { inOrder, isRepeatable } from '../read/names.ts';
+import type { FoundRecord } from './find-record.ts';
+import { underOtherIds } from './match.ts';
+import type { Send } from './sessions.ts';
+import { type Traces, tracesOf } from './traces.ts';
+
+/** Another record's list of the files that have run. */
+interface History {
+  readonly source: string;
+  readonly names: ReadonlySet<string>;
+}
+
+const IF_BEHIND =
+  'If only some have run here, deploy once with only those, and the last of them as the baseline.';
+const IF_NONE = `If none has run here, set baseline: '${NO_BASELINE}'.`;
+
+/** The files to record without running them. */
+export async function baselineOf(
+  send: Send,
+  folder: Folder,
+  found: FoundRecord,
+  names: Names,
+): Promise<SqlFile[]> {
+  const { baseline, files } = folder;
+  const traces = await tracesOf(send, files, names);
+  if (baseline === NO_BASELINE) {
+    if (traces.created.length === 0) return [];
+    throw refusal(
+      `baseline is '${NO_BASELINE}', but the database has tables that the files create: ${listOf(traces.created)}.`,
+      'If the files mean other tables, write the schema before each name. If they have run here, name the last one as the baseline.',
+    );
+  }
+  for (const { schema, error } of found.hidden) if (traces.schemas.has(schema)) throw error;
+
+  const numbered = files.filter(({ name }) => !isRepeatable(name));
+  const last = numbered.at(-1)?.name;
+  const histories = baseline === undefined ? [] : await historiesOf(send, folder, found, traces);
+  // Files that make only functions, types or roles leave no table behind.
+  const isListed = histories.length > 0 && traces.missing.length === 0;
+  if (traces.named.length === 0 && !isListed) return [];
+  if (baseline === undefined || baseline !== last) throw needsBaseline(folder, found, traces, last);
+  if (traces.missing.length > 0) {
+    throw refusal(
+      `baseline says that all files have run, but the database lacks tables that they create: ${listOf(traces.missing)}.`,
+      traces.created.length > 0 ? IF_BEHIND : IF_NONE,
+    );
+  }
+  for (const history of histories) checkLevel(history, numbered, baseline);
+  return numbered;
+}
+
+function needsBaseline(folder: Folder, found: FoundRecord, traces: Traces, last: string | undefined): Error {
+  const [otherId] = underOtherIds(folder, found.entries).keys();
+  return refusal(
+    folder.baseline === undefined
+      ? `The database has no record of the files of "${folder.id}", but has tables that they name: ${listOf(traces.named)}. Running a file again could destroy data.`
+      : `The database has no record of the files of "${folder.id}", and the baseline ${folder.baseline} is not the last of them.`,
+    otherId !== undefined && `They have run under the id "${otherId}", so you can use that id.`,
+    last !== undefined && `If all have run here, set baseline: '${last}' in addMigration. ${IF_BEHIND}`,
+    traces.created.length === 0 && IF_NONE,
+  );
+}
+
+/** Only those that list some of the files. */
+async function historiesOf(
+  send: Send,
+  folder: Folder,
+  found: FoundRecord,
+  traces: Traces,
+): Promise<History[]> {
+  const histories: History[] = [...underOtherIds(folder, found.entries)].map(([id, files]) => ({
+    source: `the record of "${id}"`,
+    names: new Set([...files].map(({ name }) => name)),
+  }));
+  for (const table of traces.pgMigrations) {
+    // node-pg-migrate also lists the down files that it has run.
+    const rows = await send<{ name: string }>(
+      `SELECT name FROM ${table} WHERE name !~* '[.](down|undo|rollback)$'`,
+    );
+    histories.push({ source: 'pgmigrations', names: new Set(rows.map(({ name }) => `${name}.sql`)) });
+  }
+  return histories.filter(({ names }) => folder.files.some(({ name }) => names.has(name)));
+}
+
+/** One baseline reaches every stage, and a stage can be behind it or ahead of it. */
+function checkLevel({ source, names }: History, numbered: readonly SqlFile[], baseline: string): void {
+  const lacking = numbered.find(({ name, statements }) => statements.length > 0 && !names.has(name));
+  if (lacking)
+    throw refusal(`baseline says that all files have run, but ${source} lacks ${lacking.name}.`, IF_BEHIND);
+  const later = [...names].find((name) => !isRepeatable(name) && inOrder(name, baseline) > 0);
+  if (later === undefined) return;
+  throw refusal(
+    `${source} lists ${later}, which comes after the baseline ${baseline}, and could later run twice.`,
+    'Deploy with every file that has run here, and the last of them as the baseline.',
+  );
+}
+
+function listOf(tables: readonly TableName[]): string {
+  const shown = tables.slice(0, 3).map(({ schema, name }) => (schema ? `${schema}.${name}` : name));
+  return shown.join(', ') + (tables.length > shown.length ? ` and ${tables.length - shown.length} more` : '');
+}
+
+function refusal(problem: string, ...advice: (string | false)[]): Error {
+  const link = 'See docs/migrations.md#a-database-that-has-the-tables.';
+  return new ConfigurationError([problem, 'So no file ran.', ...advice, link].filter(Boolean).join(' '));
+}

@@ -1,0 +1,72 @@
+/** Says where a file failed, why, and what to do. */
+import { errorText } from '../../core/error-text.ts';
+import { storable } from '../../core/text.ts';
+import { refusedByServer, sqlState } from '../../engines/postgres/driver/connection-errors.ts';
+import type { SqlFile, Statement } from '../folder/folder.ts';
+import { lineAt } from '../folder/statements.ts';
+import { NEEDS_COMMIT } from '../read/psql.ts';
+import type { FileRecord, Progress } from './record.ts';
+import { withStatement } from './refusal.ts';
+
+/** A lock timeout, and a deadlock. */
+export const WAITED: readonly string[] = ['55P03', '40P01'];
+
+export interface Failure {
+  readonly file: SqlFile;
+  /** The statement that was sent last. */
+  readonly statement: Statement | undefined;
+  readonly progress: Progress;
+  readonly outOfTime: boolean;
+  readonly cause: unknown;
+}
+
+export function explain(failure: Failure, record: FileRecord): Error {
+  const { file, progress, cause } = failure;
+  const next = file.statements[progress.statements]?.line;
+  const isBegun = progress.statements > 0 && next !== undefined;
+  // SQL that was copied from a web page fails at what looks like a space.
+  const reason = storable(errorText(cause), 500)
+    .replace(/^error: /, '')
+    .replaceAll('\u00a0', '<no-break space>');
+  const { hint } = Object(cause);
+  return withStatement(
+    [
+      `${file.name} failed at line ${lineOf(failure)}: ${reason.replace(/\.$/, '')}.`,
+      hint && storable(errorText(hint), 200),
+      adviceFor(failure),
+      isBegun &&
+        `The statements before line ${next} have committed, and the next deployment goes on from there.`,
+      leftoverOf(progress),
+      `If you run ${isBegun ? 'the rest of' : 'all of'} the file by hand instead, record that, or it will run again:`,
+    ],
+    record.noteSql(file),
+  );
+}
+
+function lineOf({ statement, cause }: Failure): number {
+  if (statement === undefined) return 1;
+  // The server counts characters, and JavaScript their halves.
+  let offset = 0;
+  for (let position = 1; position < Number(Object(cause).position); position++)
+    offset += (statement.sql.codePointAt(offset) ?? 0) > 0xffff ? 2 : 1;
+  return lineAt(statement, offset);
+}
+
+function adviceFor({ cause, outOfTime }: Failure): string {
+  const code = sqlState(cause);
+  if (code && WAITED.includes(code))
+    return 'Another session kept a lock for as long as the function had time. End that session, and deploy again.';
+  if (outOfTime) return 'The function ran out of time. Raise migration.timeout, and deploy again.';
+  if (code === undefined || refusedByServer(cause))
+    return 'Deploy again before you run anything by hand, because the file may have committed.';
+  if (NEEDS_COMMIT.includes(code))
+    return 'To commit after each statement, begin the file with the line "-- transaction:false".';
+  return 'Fix the cause, and deploy again.';
+}
+
+function leftoverOf({ sent }: Progress): string | undefined {
+  if (sent === undefined) return undefined;
+  return sent.build
+    ? 'An invalid index may be left. A deployment drops it, but a run by hand does not.'
+    : 'This statement runs outside a transaction. What it has committed stays, and it will start over.';
+}

@@ -1,0 +1,202 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Deadline } from '../../core/deadline.ts';
+import { errorText } from '../../core/error-text.ts';
+import { ConfigurationError } from '../../core/errors.ts';
+import type { Logger } from '../../core/telemetry.ts';
+import { sqlState } from '../../engines/postgres/driver/connection-errors.ts';
+import { skim } from '../../engines/postgres/driver/tx/tokens.ts';
+import { digestOf, nextCommit, type SqlFile, type Statement } from '../folder/folder.ts';
+import { headOf } from '../folder/statements.ts';
+import { TableUse } from '../folder/tables.ts';
+import { explain, WAITED } from './failure.ts';
+import { prepareBuild, settleBuild } from './index-build.ts';
+import { Limits, LOCK_MS } from './limits.ts';
+import type { Pending } from './plan.ts';
+import { type FileRecord, fits, type Progress } from './record.ts';
+import { withStatement } from './refusal.ts';
+import type { Send } from './sessions.ts';
+
+export interface RunContext {
+  readonly record: FileRecord;
+  readonly deadline: Deadline;
+  readonly logger: Logger;
+}
+
+/** Between two waits for a lock, the requests that have queued up get through. */
+const PAUSE_MS = 3_000;
+/** The codes for a statement such as VACUUM, and for a block that commits. */
+const REFUSES_TRANSACTION = ['25001', '2D000'];
+const UNDEFINED_OBJECT = '42704';
+const SETTING =
+  /^(?:set (?!(?:local|constraints|transaction) )|reset |prepare |deallocate |select (?:pg_catalog \. )?set_config )/;
+/** Deferred triggers fire under the file's role, and the record is written under the login's. */
+const AS_LOGIN =
+  'SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL SESSION AUTHORIZATION DEFAULT; SET LOCAL role TO DEFAULT';
+
+/**
+ * Runs what is left of one file, in one session. Each transaction also records how far the file has come. A statement that
+ * no transaction may contain is recorded as `sent` before it runs, and as committed afterwards.
+ */
+export class FileRun {
+  readonly #send: Send;
+  readonly #file: SqlFile;
+  readonly #context: RunContext;
+  readonly #limits: Limits;
+  #progress: Progress;
+  /** The digest in the file's entry. */
+  #recorded: string;
+  #current: Statement | undefined;
+
+  constructor(send: Send, { file, entry }: Pending, context: RunContext) {
+    this.#send = send;
+    this.#file = file;
+    this.#context = context;
+    this.#limits = new Limits(send, context.deadline);
+    // An `R__` file with a new text starts over.
+    this.#progress = entry?.progress && fits(entry, file) ? entry.progress : { statements: 0 };
+    this.#recorded = entry?.digest ?? '';
+  }
+
+  async finish(): Promise<void> {
+    const file = this.#file;
+    const { record, deadline } = this.#context;
+    const committed = file.statements.slice(0, this.#progress.statements);
+    this.#refuseLostTables(committed);
+    try {
+      await this.#limits.start();
+      await this.#restoreSettings(committed);
+      do await this.#patiently(() => this.#commitNext());
+      while (this.#progress.statements < file.statements.length);
+    } catch (cause) {
+      const outOfTime = deadline.remainingMs() < 100;
+      throw explain({ file, statement: this.#current, progress: this.#progress, outOfTime, cause }, record);
+    }
+  }
+
+  /** The name of a temporary table that ended with the last session could now mean a real table. */
+  #refuseLostTables(committed: readonly Statement[]): void {
+    const { temporary } = new TableUse(committed);
+    for (const statement of this.#file.statements.slice(committed.length)) {
+      if (temporary.size === 0) return;
+      const use = new TableUse([statement]);
+      for (const name of use.temporary) temporary.delete(name);
+      const lost = use.named.find(({ schema, name }) => schema === undefined && temporary.has(name));
+      if (!lost) continue;
+      throw withStatement(
+        [
+          `${this.#file.name} cannot go on: line ${statement.line} needs the temporary table ${lost.name}, which ended with an earlier deployment. Create it again before that line.`,
+          `Or run the file by hand from line ${this.#file.statements[committed.length]?.line}, and then record it:`,
+        ],
+        this.#context.record.noteSql(this.#file),
+      );
+    }
+  }
+
+  async #restoreSettings(committed: readonly Statement[]): Promise<void> {
+    for (const statement of committed.filter(({ sql }) => SETTING.test(headOf(sql))))
+      await this.#execute(statement).catch((error: unknown) => this.#skipOrThrow(statement, error));
+  }
+
+  async #patiently(work: () => Promise<void>): Promise<void> {
+    const { deadline, logger } = this.#context;
+    for (;;) {
+      try {
+        return await work();
+      } catch (error) {
+        const hasTime = deadline.remainingMs() > PAUSE_MS + LOCK_MS + 500;
+        if (!hasTime || !WAITED.includes(sqlState(error) ?? '')) throw error;
+        logger.warn('Another session holds a lock. The migration will try again', this.#place());
+        await sleep(PAUSE_MS);
+      }
+    }
+  }
+
+  async #commitNext(): Promise<void> {
+    const { statements: start } = this.#progress;
+    const { statements: all } = this.#file;
+    if (await this.#wasBuilt()) return await this.#transact([], { statements: start + 1 });
+    const end = nextCommit(this.#file, start);
+    try {
+      await this.#transact(all.slice(start, end), { statements: end });
+    } catch (error) {
+      const alone = end === start + 1 ? all[start] : undefined;
+      if (alone === undefined) throw error;
+      if (REFUSES_TRANSACTION.includes(sqlState(error) ?? '')) await this.#outside(alone);
+      else this.#skipOrThrow(alone, error);
+      await this.#transact([], { statements: end });
+    }
+  }
+
+  /** True if the next statement has built its index, and only the answer was lost. */
+  async #wasBuilt(): Promise<boolean> {
+    const { statements, sent } = this.#progress;
+    if (!sent?.build) return false;
+    this.#current = this.#file.statements[statements];
+    await this.#limits.outside({ concurrent: true });
+    return (await settleBuild(this.#send, sent.build)) && sent.digest === this.#current?.digest;
+  }
+
+  async #transact(statements: readonly Statement[], progress: Progress): Promise<void> {
+    const isDone = progress.statements === this.#file.statements.length;
+    const note = this.#context.record.advanceSql(this.#file, isDone ? undefined : progress, this.#recorded);
+    try {
+      await this.#limits.begin();
+      for (const statement of statements) {
+        await this.#limits.before(statement.sql);
+        await this.#execute(statement);
+      }
+      const noted = await this.#send(`${AS_LOGIN}; ${note}`);
+      if (noted.length === 0) throw new ConfigurationError('Its record was changed while it ran');
+      await this.#send('COMMIT');
+    } catch (error) {
+      await this.#send('ROLLBACK').catch(() => undefined);
+      throw error;
+    }
+    this.#progress = progress;
+    this.#recorded = digestOf(this.#file, progress.statements) ?? '';
+  }
+
+  async #outside(statement: Statement): Promise<void> {
+    const { sql, digest } = statement;
+    const { statements, sent } = this.#progress;
+    const concurrent = [...skim(sql, ['word'])].some(({ text }) => text === 'concurrently');
+    await this.#limits.outside({ concurrent });
+    const build = await prepareBuild(this.#send, sql);
+    await this.#transact([], { statements, sent: { digest, build } });
+    try {
+      await this.#execute(statement);
+    } catch (error) {
+      const lacksIndex = headOf(sql).startsWith('drop index') && sqlState(error) === UNDEFINED_OBJECT;
+      if (lacksIndex && sent?.digest === digest) return;
+      if (lacksIndex || build) await this.#takeBack().catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** Records that a statement on an index has failed. An invalid index would slow writes down, or refuse them. */
+  async #takeBack(): Promise<void> {
+    const { statements, sent } = this.#progress;
+    await this.#send("SET lock_timeout = '1s'");
+    if (sent?.build && (await settleBuild(this.#send, sent.build))) return;
+    await this.#transact([], { statements });
+  }
+
+  #skipOrThrow({ ofOtherServer }: Statement, error: unknown): void {
+    if (!ofOtherServer || sqlState(error) !== UNDEFINED_OBJECT) throw error;
+    this.#context.logger.warn('Skipped a statement of a dump', {
+      ...this.#place(),
+      reason: errorText(error),
+    });
+  }
+
+  #execute(statement: Statement): Promise<unknown> {
+    this.#current = statement;
+    if (this.#context.deadline.remainingMs() <= 0)
+      return Promise.reject(new ConfigurationError('No time was left for this statement'));
+    return this.#send(statement.sql);
+  }
+
+  #place(): { file: string; line: number | undefined } {
+    return { file: this.#file.name, line: this.#current?.line };
+  }
+}

@@ -1,0 +1,113 @@
+/** Reads a folder for a deployment. It refuses what the test kit would guess or leave out. */
+import { statSync } from 'node:fs';
+import { join, posix } from 'node:path';
+import { errorText } from '../../core/error-text.ts';
+import { ConfigurationError } from '../../core/errors.ts';
+import { readJsonFile, readTextFile, withoutBom } from '../../core/outside-text.ts';
+import { verdictsOn } from '../read/down-files.ts';
+import { filesIn, readScript } from '../read/files.ts';
+import { inOrder, isRepeatable, isSql } from '../read/names.ts';
+import type { SqlFile } from './folder.ts';
+import { statementsIn } from './statements.ts';
+
+/** What the function can hold in its default memory. A name must fit into the error that CloudFormation shows. */
+export const LIMITS = { files: 5_000, bytes: 20_000_000, statements: 100_000, nameBytes: 300 } as const;
+
+const NUMBERED = /^v?\d/i;
+const JOURNAL = 'meta/_journal.json';
+/** Notes, and what tools and operating systems keep beside migrations. */
+const NOTES = /\.md$|(?:^|\/)(?:readme|license|thumbs\.db|desktop\.ini)$|^meta\/[^/]*\.json$/i;
+/** With a number, such a file may be a migration in another format. */
+const SETTINGS = /\.(?:txt|json|toml|sum|conf|lock)$/i;
+
+/** The files that a deployment runs, in order. Throws `ConfigurationError`, which names the file at fault. */
+export function readFolder(path: string): SqlFile[] {
+  const all = filesIn(path);
+  const other = all.find((name) => !isSql(name) && !isHarmless(path, name, all));
+  if (other !== undefined) {
+    throw new ConfigurationError(
+      `${join(path, other)} is no SQL file, and would not run. Move it out of the folder, or pass an \`entry\` that runs your tool.`,
+    );
+  }
+  const names = upFiles(path, all.filter(isSql));
+  if (names.length === 0) throw new ConfigurationError(`${path} has no SQL file to run.`);
+  checkNames(path, names);
+  if (all.includes(JOURNAL)) checkJournal(path, names);
+  checkLimit(path, 'files', names.length);
+  checkLimit(path, 'bytes', sum(names.map((name) => statSync(join(path, name)).size)));
+  const files = names.map((name) => readFile(path, name));
+  checkLimit(path, 'statements', sum(files.map(({ statements }) => statements.length)));
+  return files;
+}
+
+function isHarmless(path: string, name: string, all: readonly string[]): boolean {
+  // Flyway's other settings for a file decide whether and how it runs.
+  if (name.endsWith('.sql.conf'))
+    return /^\s*executeInTransaction\s*=\s*\w+\s*$/.test(readTextFile(join(path, name)));
+  // `drizzle-kit pull` writes these.
+  if (name === 'schema.ts' || name === 'relations.ts') return all.includes(JOURNAL);
+  return NOTES.test(name) || (SETTINGS.test(name) && !/^v?\d|\.sql\./i.test(posix.basename(name)));
+}
+
+function upFiles(path: string, names: readonly string[]): string[] {
+  const verdicts = verdictsOn(path, names);
+  const doubtful = verdicts.find(({ doubt }) => doubt);
+  if (doubtful) {
+    throw new ConfigurationError(
+      `${join(path, doubtful.name)} may undo a migration. If it does, move it out of the folder. Otherwise rename it.`,
+    );
+  }
+  return verdicts
+    .filter(({ runs }) => runs)
+    .map(({ name }) => name)
+    .sort(inOrder);
+}
+
+function checkNames(path: string, names: readonly string[]): void {
+  const numbered = names.filter((name) => !isRepeatable(name));
+  // The name of a subfolder that holds them all, such as `up/`, does not affect their order.
+  const inOneFolder = new Set(numbered.map((name) => posix.dirname(name))).size === 1;
+  for (const name of numbered) {
+    if (NUMBERED.test(name) || (inOneFolder && NUMBERED.test(posix.basename(name)))) continue;
+    throw new ConfigurationError(
+      `${join(path, name)} has no number that says when it runs. Begin its path with one, or move it out of the folder.`,
+    );
+  }
+  const long = names.find((name) => Buffer.byteLength(name) > LIMITS.nameBytes);
+  if (long === undefined) return;
+  throw new ConfigurationError(
+    `${join(path, long)} has a name of more than ${LIMITS.nameBytes} bytes. Shorten it.`,
+  );
+}
+
+/** drizzle-kit runs only the files of its journal, in the journal's order. */
+function checkJournal(path: string, names: readonly string[]): void {
+  const { entries } = Object(readJsonFile(join(path, JOURNAL)));
+  const listed = Array.isArray(entries) ? entries.map((entry) => `${entry?.tag}.sql`) : [];
+  const numbered = names.filter((name) => !isRepeatable(name));
+  const stray = numbered.find((name, place) => name !== listed[place]) ?? listed[numbered.length];
+  if (stray === undefined) return;
+  throw new ConfigurationError(
+    `${join(path, stray)} is not in the same place in the folder and in ${JOURNAL}. Both must list the same files, in the order of their names.`,
+  );
+}
+
+function checkLimit(path: string, unit: 'files' | 'bytes' | 'statements', size: number): void {
+  if (size <= LIMITS[unit]) return;
+  throw new ConfigurationError(
+    `${path} has ${size} ${unit} of SQL, and the limit is ${LIMITS[unit]}. Load bulk data in another way, or squash the files: docs/migrations.md#squash-the-files`,
+  );
+}
+
+function readFile(path: string, name: string): SqlFile {
+  const script = withoutBom(readScript(join(path, name)));
+  try {
+    return { name, statements: statementsIn(name, script) };
+  } catch (error) {
+    throw new ConfigurationError(`${join(path, name)} cannot be deployed: ${errorText(error)}.`);
+  }
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, each) => total + each, 0);
+}

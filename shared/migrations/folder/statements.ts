@@ -1,0 +1,114 @@
+/** Turns the calls that the test kit would send for a file into single statements, and the commits between them. */
+import { createHash } from 'node:crypto';
+import { ConfigurationError } from '../../core/errors.ts';
+import { linesOf } from '../../core/outside-text.ts';
+import { firstTokens, symbolOf, tokens, wordOf } from '../../engines/postgres/driver/tx/tokens.ts';
+import { controlOf } from '../read/blocks.ts';
+import { asksForCommits, psql, statementsOf } from '../read/psql.ts';
+import { type Step, stepsOf } from '../read/script.ts';
+import type { Statement } from './folder.ts';
+
+const NO_TRANSACTION = /^(?:vacuum\b|(?:create (?:unique )?index|drop index|reindex .*) concurrently\b)/;
+/** The test kit sends many statements at once, so there these would not apply to the next one. */
+const REREADS =
+  /^set\s+(?:local\s+|session\s+)?(?:names\s|(?:client_encoding|standard_conforming_strings)\s*(?:=|to))(?!\s*'?(?:utf-?8|on)\b)/i;
+const CREATES_OURS = /^create table (?:\S+ \. )?"?(relaybox_migrations|relaybox_schema_version)\b/;
+/** A heading that no tool takes for a marker, right above what looks like its down script. */
+const DOUBTFUL_DOWN =
+  /^[ \t]*--[- \t]*(?:down|rollback|undo|revert)(?: migration\b.*|[-: \t]*)$\s*(?:drop|alter|delete|truncate|begin)\b/im;
+/** Flyway, goose, MyBatis and Liquibase also replace a placeholder inside a string. */
+const FLYWAY = /(?:^|\/)(?:V[\d._]+|R)__[^/]*$/;
+const SUBSTITUTES = /\+goose\s+envsub\s+on|\/\/\s*@undo|liquibase formatted sql/i;
+
+/** Throws `ConfigurationError` with the line, if a deployment would have to guess. */
+export function statementsIn(name: string, script: string): Statement[] {
+  const calls = stepsOf(script, psql);
+  const steps = calls.flatMap((call) =>
+    statementsOf(call).map((step) => ({ ...step, ...(call.ofOtherServer && { ofOtherServer: true }) })),
+  );
+  const substitutes = FLYWAY.test(name) || SUBSTITUTES.test(script);
+  refuseDownSection(steps);
+  for (const step of steps) refuseGuesses(step, substitutes);
+  // The test kit also commits for an `\echo`, or for words in a comment. Here that would leave half a file behind.
+  const oneByOne = asksForCommits(script) || steps.some(({ sql }) => NO_TRANSACTION.test(headOf(sql)));
+  return withCommits(steps, oneByOne);
+}
+
+/** How a statement begins, as in `create table public . "Orders" (`. Strings are left empty. */
+export function headOf(sql: string): string {
+  return firstTokens(sql, 8)
+    .map((token) => (token.kind === 'name' ? `"${token.text}"` : wordOf(token) || symbolOf(token) || "''"))
+    .join(' ');
+}
+
+function withCommits(steps: readonly Step[], oneByOne: boolean): Statement[] {
+  const statements: Statement[] = [];
+  const commit = (): void => {
+    const last = statements.pop();
+    if (last) statements.push({ ...last, commits: true });
+  };
+  let begin: Step | undefined;
+  for (const step of steps.filter(({ sql }) => !sql.startsWith(';'))) {
+    const control = plainControlOf(step);
+    if (control) begin = control === 'begin' ? step : undefined;
+    if (control !== 'commit') statements.push({ ...step, digest: chained(statements.at(-1), step.sql) });
+    if (control === 'commit' || (oneByOne && !begin)) commit();
+  }
+  if (begin) throw refusal(begin.line, 'has a BEGIN that never ends. End it with COMMIT');
+  commit();
+  return statements;
+}
+
+function plainControlOf({ sql, line }: Step): 'begin' | 'commit' | undefined {
+  const words = firstTokens(sql, 5).map(wordOf);
+  const control = controlOf(words);
+  if (control === 'rollback')
+    throw refusal(line, 'has a ROLLBACK, or prepares a transaction. Remove that transaction, or COMMIT it');
+  if (control === 'commit' && (words.includes('chain') || words.includes('prepared')))
+    throw refusal(line, 'has a COMMIT with options. Write a plain COMMIT');
+  return control;
+}
+
+/** Comments, spaces, line ends and the case of keywords do not count. */
+function chained(previous: Statement | undefined, sql: string): string {
+  const hash = createHash('sha256').update(previous?.digest ?? '');
+  for (const { kind, text, at } of tokens(sql)) {
+    if (kind === 'symbol' && text === ';') continue;
+    const hasEscapes = kind === 'string' && sql[at]?.toLowerCase() === 'e';
+    hash.update(`${hasEscapes ? 'escaped' : kind} ${text.replace(/\r\n?/g, '\n')}\0`);
+  }
+  return hash.digest('hex').slice(0, 32);
+}
+
+function refuseGuesses({ sql, line }: Step, substitutes: boolean): void {
+  if (REREADS.test(sql)) throw refusal(line, 'changes how the server reads the file. Remove that setting');
+  const ours = CREATES_OURS.exec(headOf(sql))?.[1];
+  if (ours) throw refusal(line, `creates ${ours}, which exists by then. Leave out Relaybox's tables`);
+  if (!sql.includes('{')) return;
+  for (const token of tokens(sql)) {
+    if (symbolOf(token) !== '{' && !(substitutes && /\$\{\w/.test(token.text))) continue;
+    throw refusal(lineAt({ sql, line }, token.at), 'has a placeholder. Write its value instead');
+  }
+}
+
+/** A step ends with the comments that follow it. */
+function refuseDownSection(steps: readonly Step[]): void {
+  for (const [place, step] of steps.entries()) {
+    const end = step.sql.lastIndexOf(';') + 1;
+    const heading = DOUBTFUL_DOWN.exec(step.sql.slice(end) + headOf(steps[place + 1]?.sql ?? ''));
+    if (!heading) continue;
+    throw refusal(
+      lineAt(step, end + heading.index),
+      'may begin a down script. If it does, write "-- migrate:down" there. Otherwise reword that comment',
+    );
+  }
+}
+
+/** The file's line for an offset in a statement. */
+export function lineAt({ sql, line }: Step, offset: number): number {
+  return line + linesOf(sql.slice(0, offset + 1)).length - 1;
+}
+
+function refusal(line: number, problem: string): Error {
+  return new ConfigurationError(`line ${line} ${problem}`);
+}

@@ -1,0 +1,59 @@
+import { expect, test } from 'vitest';
+import { CENTS, SHOP, stage } from '../../../support/stage.ts';
+import { tcpProxy } from '../../../support/tcp-proxy.ts';
+
+const log = (step: string) => `INSERT INTO public.steps (step) VALUES ('${step}');`;
+const FILES = {
+  '1.sql': `CREATE TABLE steps (id serial, step text); CREATE INDEX old ON steps (id); ${log('a')} COMMIT; ${log('b')}`,
+  '2.sql': `CREATE INDEX CONCURRENTLY named ON steps (step); ${log('c')}
+    CREATE INDEX CONCURRENTLY ON steps (id, step); DROP INDEX CONCURRENTLY old;`,
+  'R__last.sql': log('d'),
+};
+const STATE = `SELECT (SELECT string_agg(step, '' ORDER BY id) FROM steps), indexrelid::regclass::text, indisvalid
+  FROM pg_index WHERE indrelid = 'steps'::regclass ORDER BY 2`;
+
+test.each(['before', 'after'])(
+  'the next deployment ends rightly after a cut %s each message',
+  async (when) => {
+    const db = await stage();
+    let cuts = 0;
+    for (let wasCut = true; wasCut; cuts++) {
+      let sent = 0;
+      wasCut = false;
+      const cutIf = (now: boolean, data: Buffer) => {
+        if (!now || sent <= cuts) return data;
+        wasCut = true;
+        proxy.down();
+        return Buffer.alloc(0);
+      };
+      const proxy = await tcpProxy(
+        db.url,
+        (answer) => cutIf(when === 'after', answer),
+        (request) => cutIf(++sent > 0 && when === 'before', request),
+      );
+      await db.deploy(FILES, proxy).catch(() => undefined);
+      await proxy.close();
+      await db.deploy(FILES);
+      expect(await db.value(STATE), `message ${cuts}`).toBe('abcd,named,true abcd,steps_id_step_idx,true');
+      await db.sql('DROP TABLE steps, relaybox_migrations');
+    }
+    expect(cuts).toBeGreaterThan(100);
+  },
+  900_000,
+);
+
+test('a file that runs out of time says to record a run by hand, and then does not run again', async () => {
+  const db = await stage();
+  await db.deploy(SHOP);
+  const update = 'UPDATE orders SET cents = cents * 100;';
+  const files = {
+    ...SHOP,
+    '030.sql': `SET statement_timeout = 0; ${update} SELECT pg_sleep(4); SELECT pg_sleep(600)`,
+  };
+  const error = await db.fail(files, { ms: 12_000 });
+  expect(error).toMatch(/ran out of time.*by hand instead, record that/);
+  await db.sql(update);
+  await db.obey(error);
+  expect(await db.deploy(files)).toEqual([]);
+  expect(await db.value(CENTS)).toBe('50000');
+});

@@ -1,0 +1,107 @@
+import { expect, test } from 'vitest';
+import { Plan } from '../../../../shared/migrations/apply/plan.ts';
+import { FileRecord } from '../../../../shared/migrations/apply/record.ts';
+import { digestOf } from '../../../../shared/migrations/folder/folder.ts';
+import { LIMITS, readFolder } from '../../../../shared/migrations/folder/read-folder.ts';
+import { statementsIn } from '../../../../shared/migrations/folder/statements.ts';
+import { folderOf } from '../../../support/folders.ts';
+import { callsOf } from '../../../support/work.ts';
+
+const FIRST = { '1_orders.sql': 'CREATE TABLE orders ()' };
+const digest = (sql: string) => statementsIn('1.sql', sql).at(-1)?.digest;
+const times = (count: number) => Array.from({ length: count }, (_, n) => n);
+
+test.each([
+  ['2_fill.ts', 'export {}', 'is no SQL file'],
+  ['2_fill.json', '{}', 'is no SQL file'],
+  ['2_fill.sql.txt', 'SELECT', 'is no SQL file'],
+  ['1_orders.sql.conf', 'shouldExecute=false', 'is no SQL file'],
+  ['seed.sql', 'SELECT', 'has no number'],
+  ['archive/0.sql', 'SELECT', 'has no number'],
+  ['1_more_rollback.sql', 'DROP TABLE orders', 'may undo a migration'],
+  ['2.sql', 'SELECT;\r\n-- Down\r\n\r\nDROP TABLE orders;', 'line 2 may begin a down script'],
+  ['V2__a.sql', `SELECT\n'\${team}'`, 'line 2 has a placeholder'],
+  ['2.sql', 'CREATE TABLE {{.prefix}}a ()', 'line 1 has a placeholder'],
+  ['2.sql', 'BEGIN; SELECT;\nROLLBACK', 'line 2 has a ROLLBACK'],
+  ['2.sql', 'BEGIN; SELECT', 'BEGIN that never ends'],
+  ['2.sql', 'BEGIN; COMMIT AND CHAIN; COMMIT', 'COMMIT with options'],
+  ['2.sql', "SET client_encoding = 'LATIN1'", 'how the server reads'],
+  ['2.sql', 'CREATE TABLE public.relaybox_migrations ()', 'creates relaybox_migrations'],
+  ['2.sql', '\\i other.sql', 'only psql can run'],
+  ['2.sql', Buffer.from("SELECT 'é'", 'latin1'), 'is not UTF-8'],
+])('%s is refused by name for %j', (name, text, problem) => {
+  expect(() => readFolder(folderOf({ ...FIRST, [name]: text }))).toThrow(
+    new RegExp(`${name.split('/').at(-1)} .*${problem}`),
+  );
+});
+
+test("a file that drizzle-kit's journal lacks is refused", () => {
+  const journal = { 'meta/_journal.json': '{"entries":[{"tag":"1_orders"}]}', 'meta/1_snapshot.json': '{}' };
+  expect(readFolder(folderOf({ ...FIRST, ...journal }))).toHaveLength(1);
+  expect(() => readFolder(folderOf({ ...FIRST, ...journal, '2.sql': '' }))).toThrow(
+    '2.sql is not in the same',
+  );
+});
+
+test('notes, down files and what only looks doubtful pass', () => {
+  const folder = folderOf({
+    ...FIRST,
+    '1_orders.down.sql': 'DROP TABLE orders',
+    '2.sql': `SAVEPOINT a; SELECT '\${name}', '{1}'; ROLLBACK TO a;\n-- Rollback:\n-- DROP TABLE a;\nDROP TABLE b;`,
+    '10/migration.sql': '-- This is an empty migration.',
+    'README.md': '',
+    'migration_lock.toml': '',
+    '.DS_Store': '',
+  });
+  expect(readFolder(folder).map(({ name }) => name)).toEqual(['1_orders.sql', '2.sql', '10/migration.sql']);
+});
+
+test.each([
+  ['SELECT 1; SELECT 2', 1],
+  ['-- no index concurrently\nSELECT 1;\n\\echo a\nCOPY t FROM stdin;\n1\n\\.\nSELECT 2', 1],
+  ['-- migrate:up\nSELECT 1; SELECT 2;\n-- migrate:down transaction:false\nDROP INDEX CONCURRENTLY a', 1],
+  ['SELECT 1; BEGIN; SELECT 2; COMMIT; SELECT 3; SELECT 4', 2],
+  ['-- transaction:false\nSELECT 1; BEGIN; SELECT 2; SELECT 3; END; SELECT 4', 3],
+  ['SELECT 1; REINDEX INDEX CONCURRENTLY a; VACUUM', 3],
+])('%j has %i transactions', (sql, count) => {
+  expect(statementsIn('1.sql', sql).filter(({ commits }) => commits)).toHaveLength(count);
+});
+
+test('a change inside a string, a quoted name or a body counts', () => {
+  const texts = ["'a b'", "'a  b'", '"a b"', '"A b"', '$$a -- b$$', '$$a -- c$$', "'\\n'", "E'\\n'"];
+  expect(new Set(texts.map((text) => digest(`SELECT ${text}`))).size).toBe(texts.length);
+});
+
+test.each(['\n', '\r\n'])('the digest that databases have stored stays the same, with %j', (end) => {
+  const sql = `BEGIN; SELECT 1.5 AS "A", E'\\n', 'it''s', $1; COMMIT; DO $a$${end}$a$;${end}COPY t FROM stdin;${end}1${end}\\.`;
+  expect(digest(sql)).toBe('7a319068ec78f2bd2ac5d1016fc20961');
+});
+
+test.each([
+  ['files', () => Object.fromEntries(times(LIMITS.files + 1).map((n) => [`${n}.sql`, '']))],
+  ['bytes', () => ({ '1.sql': ' '.repeat(LIMITS.bytes + 1) })],
+])('a folder with too many %s is refused', (unit, files) => {
+  expect(() => readFolder(folderOf(files()))).toThrow(`${unit} of SQL, and the limit is`);
+});
+
+test('reading and comparing ten times as many files takes about ten times the work', () => {
+  const [few, many] = [30, 300].map((count) => {
+    const pairs = times(count).flatMap((n) => [
+      [`${n}_a.up.sql`, `CREATE TABLE t${n} ()`],
+      [`${n}_a.down.sql`, `DROP TABLE t${n}`],
+    ]);
+    const path = folderOf(Object.fromEntries(pairs));
+    const calls = callsOf(() => {
+      const files = readFolder(path);
+      const entries = files.map((file, n) => ({
+        id: 'A',
+        name: `${n}.sql`,
+        digest: digestOf(file),
+        progress: null,
+      }));
+      new Plan({ id: 'A', files }, new FileRecord('public', 'A'), entries).pending();
+    });
+    return Object.values(calls).reduce((sum, each) => sum + each);
+  });
+  expect(many / few).toBeLessThan(13);
+});
