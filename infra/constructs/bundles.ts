@@ -8,9 +8,13 @@ const DIST = ['../../dist', '../..', '../../..'];
 
 /** The bundles ship with the package, so deploying them needs no bundler. */
 export function bundle(engine: Engine, name: 'relay' | 'ingest' | 'maintain' | 'migrate'): lambda.Code {
-  const path = `bundles/${engine.name}/${name}`;
+  return lambda.Code.fromAsset(bundleFolder(`${engine.name}/${name}`));
+}
+
+export function bundleFolder(name: string): string {
+  const path = `bundles/${name}`;
   const folders = DIST.map((dist) => join(import.meta.dirname, dist, path));
   const folder = folders.find((each) => existsSync(join(each, 'index.mjs')));
-  if (folder !== undefined) return lambda.Code.fromAsset(folder);
+  if (folder !== undefined) return folder;
   throw new Error(`The bundle dist/${path} is missing. Run "npm run build:functions".`);
 }

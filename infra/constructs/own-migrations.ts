@@ -1,24 +1,31 @@
 import { createHash } from 'node:crypto';
 import { relative } from 'node:path';
-import { CfnResource, Lazy } from 'aws-cdk-lib';
+import { Annotations, CfnResource, Lazy, Token } from 'aws-cdk-lib';
 import * as lambda from 'aws-cdk-lib/aws-lambda';
 import { Trigger } from 'aws-cdk-lib/triggers';
 import { Construct, Dependable, type IDependable } from 'constructs';
 import { DEPLOY_STEP, type DeployStep } from '../../shared/core/deploy-step.ts';
 import { defined } from '../../shared/core/input.ts';
+import { NO_BASELINE } from '../../shared/migrations/folder/folder.ts';
+import { readFolder } from '../../shared/migrations/folder/read-folder.ts';
+import { isRepeatable } from '../../shared/migrations/read/names.ts';
 import { bundle } from './bundles.ts';
 import { invokeAfter, onEmulator } from './emulator.ts';
-import { codeWithFolder, type HandlerBundling } from './handler-code.ts';
-import type { Migration } from './migration.ts';
+import type { HandlerBundling } from './handler-code.ts';
+import { type Migration, TRIGGER_TIMEOUT } from './migration.ts';
+import { entryCode, folderAt, folderCode } from './migration-code.ts';
+import { refuseMisreadFolder } from './node-pg-migrate.ts';
 import { publishOnChange } from './versions.ts';
 import { type Common, createFunction, worker } from './worker.ts';
 
-/** A function of yours that migrates your own tables. */
+/** How a deployment migrates your own tables. */
 export interface OwnMigrationProps {
-  /** A source file that exports `handler`, which calls your migration tool, or runs SQL with `withTransaction`. It must be safe to run again. `relaybox local` runs it too. */
-  readonly entry: string;
-  /** A folder to copy into the bundle under its own name, which the function finds in `__dirname`. @default - none */
+  /** A folder of SQL files, of which Relaybox runs each once, on PostgreSQL. With `entry`, it is only copied into the bundle under its own name, where your function finds it in `__dirname`. @default - none */
   readonly folder?: string;
+  /** For a database that has tables which the files name, but no record of the files. Name the last numbered file if all have run there, or `'none'` if none has. @default - a deployment refuses such a database */
+  readonly baseline?: string;
+  /** For migrations that are code, and for SQL Server: a source file that exports `handler`, which calls your migration tool. It must be safe to run again. @default - Relaybox applies `folder` */
+  readonly entry?: string;
   /** How `entry` is bundled. @default - one minified file with a source map */
   readonly bundling?: HandlerBundling;
   /** Additional environment variables. @default - none */
@@ -59,9 +66,10 @@ export class OwnMigrations {
         `${call} runs during a deployment, but migration.atDeploy is false. Remove that setting, or remove the call and run your migration yourself.`,
       );
     }
-    if (!props?.entry) throw new Error(`${call} needs \`entry\`, the file that exports your handler.`);
-    const { entry, folder, bundling, environment, memorySize = 512 } = props;
-    const code = codeWithFolder(parent, entry, folder, bundling);
+    const { entry, folder, bundling, environment, memorySize = 512 } = props ?? {};
+    const code = entry
+      ? { entry, bundled: codeOfEntry(parent, call, { ...props, entry }) }
+      : { code: this.#codeOfFolder(parent, call, id, props ?? {}) };
     const scope = new Construct(parent, id);
     if (this.#steps.length === 0) this.#addFirstRun(last);
 
@@ -70,16 +78,40 @@ export class OwnMigrations {
       createFunction(scope, 'Function', {
         ...spec,
         ...defined({ bundling, environment }),
-        entry,
-        bundled: code,
+        ...code,
         memorySize,
         description: `Migrates the tables of the application: ${id}`.slice(0, 200),
       }),
     );
     const place = folder === undefined ? undefined : relative('.', folder).replaceAll('\\', '/');
-    const trigger = this.#addStep(scope, fn, last, { kind: 'own', ...defined({ folder: place }) });
-    nameAfterVersion(trigger, fn);
+    this.#addStep(scope, fn, last, { kind: 'own', ...defined({ folder: place }) });
     return fn;
+  }
+
+  #codeOfFolder(parent: Construct, call: string, id: string, props: OwnMigrationProps): lambda.Code {
+    const { entry, folder, baseline } = props;
+    if (entry !== undefined || !folder)
+      throw new Error(
+        `${call} needs a \`folder\` of SQL files, or \`entry\`, the file that exports your handler.`,
+      );
+    if (this.#common.database.engine.name !== 'postgres')
+      throw new Error(
+        `${call} needs \`entry\`, because Relaybox applies a folder only on PostgreSQL. See docs/recipes/migration-functions.md.`,
+      );
+    if (baseline !== undefined && (typeof baseline !== 'string' || Token.isUnresolved(baseline)))
+      throw new Error(
+        `The baseline of ${call} must be a file's name or '${NO_BASELINE}', and be known at the synth.`,
+      );
+    const files = readFolder(folderAt(parent, folder));
+    const numbered = files.map(({ name }) => name).filter((name) => !isRepeatable(name));
+    // This is no error, because a database with a record ignores the baseline.
+    if (baseline !== undefined && ![NO_BASELINE, ...numbered].includes(baseline)) {
+      Annotations.of(parent).addWarningV2(
+        'relaybox:unknown-baseline',
+        `The baseline "${baseline}" of ${call} is no numbered file of ${folder}. Write '${numbered.at(-1) ?? NO_BASELINE}', or remove it if every stage has been deployed with it.`,
+      );
+    }
+    return folderCode({ id, files, ...defined({ baseline }) });
   }
 
   #addFirstRun(last: Trigger): void {
@@ -97,16 +129,17 @@ export class OwnMigrations {
   }
 
   #addStep(scope: Construct, fn: lambda.Function, last: Trigger, mark: DeployStep): Trigger {
-    const { function: grants, timeout } = this.#migration;
+    const { function: grants } = this.#migration;
     const executeAfter = this.#steps.slice(-1).map((step) => step.trigger);
     const trigger = new Trigger(scope, 'Trigger', {
       handler: fn,
-      timeout,
+      timeout: TRIGGER_TIMEOUT,
       executeAfter,
       executeBefore: [last],
     });
     for (const resource of resourcesOf(trigger)) resource.addMetadata(DEPLOY_STEP, mark);
     publishOnChange(fn, this.#common.database);
+    nameAfterVersion(trigger, fn);
     const next = this.#steps.push({ function: fn, trigger });
     if (onEmulator(scope))
       trigger.node.addDependency(invokeAfter(scope, fn, () => this.#steps[next]?.function ?? grants));
@@ -130,6 +163,18 @@ export class OwnMigrations {
     const versions = this.#steps.slice(1).map((step) => versionId(step.function));
     return createHash('sha256').update(versions.join()).digest('hex').slice(0, 16);
   }
+}
+
+function codeOfEntry(
+  parent: Construct,
+  call: string,
+  props: OwnMigrationProps & { entry: string },
+): lambda.Code {
+  if (props.baseline !== undefined)
+    throw new Error(`${call} has \`entry\`, so \`baseline\` would have no effect. Remove one of them.`);
+  const folder = props.folder === undefined ? undefined : folderAt(parent, props.folder);
+  if (folder !== undefined) refuseMisreadFolder(props.entry, folder);
+  return entryCode(props.entry, folder, props.bundling);
 }
 
 /**
@@ -159,7 +204,8 @@ function withoutLogins(scope: Construct, migration: Migration, { database }: Com
 
 /**
  * A rollback would update the trigger with its old properties, and so run the old code, which Knex and Kysely refuse on a
- * newer database. With a trigger for each version, a rollback only deletes the new one.
+ * newer database. Lambda may also refuse a version that has been idle for 14 days. With a trigger for each version, a
+ * rollback only deletes the new one.
  */
 function nameAfterVersion(trigger: Trigger, fn: lambda.Function): void {
   for (const resource of resourcesOf(trigger)) {

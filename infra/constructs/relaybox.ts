@@ -152,7 +152,10 @@ export class Relaybox extends Construct {
     return consumer;
   }
 
-  /** Adds a function that migrates your own tables. A deployment runs it before it updates the functions that use them. */
+  /** Migrates your own tables, from a folder of SQL files or with a function of yours. A deployment does that before it updates the functions that use them. */
+  addMigration(id: string, props: OwnMigrationProps): lambda.Function;
+  // Programs derive the props' type from the last signature, and rely on its `entry`.
+  addMigration(id: string, props: OwnMigrationProps & { readonly entry: string }): lambda.Function;
   addMigration(id: string, props: OwnMigrationProps): lambda.Function {
     return this.#ownMigrations.add(this, id, props);
   }

@@ -53,6 +53,7 @@ describe("the functions' bundles", () => {
       'postgres/ingest',
       'postgres/maintain',
       'postgres/migrate',
+      'postgres/sql-folder',
     ]);
   });
 
@@ -75,14 +76,14 @@ describe("the functions' bundles", () => {
   });
 
   it('stay within their size limits', () => {
-    for (const { name, bytes } of bundles) {
+    for (const { name, bytes } of ['postgres', 'sqlserver'].flatMap(of)) {
       console.log(`bundle ${name}: ${Math.round(bytes / KB)} KB`);
       expect(bytes, name).toBeLessThanOrEqual(LIMITS[name.split('/')[0] ?? ''] ?? 0);
     }
   });
 
   it('exclude the CDK, development tools and the other engine', () => {
-    for (const { name, inputs } of bundles) {
+    for (const { name, inputs } of ['postgres', 'sqlserver'].flatMap(of)) {
       const others = Object.entries(OWN).filter(([engine]) => !name.startsWith(`${engine}/`));
       const unwanted = [NOWHERE, ...others.map(([, pattern]) => pattern)];
       expect(

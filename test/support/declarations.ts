@@ -105,6 +105,8 @@ export class Source {
     const owner = id?.name ?? '';
     const calls = body.body.flatMap((member): Call[] => {
       if (member.type !== 'MethodDefinition' || member.key.type !== 'Identifier') return [];
+      // A method with overloads is described by its first signature.
+      if (body.body.find((each) => each.key?.name === member.key.name) !== member) return [];
       if ((member.accessibility ?? 'public') !== 'public') return [];
       if (member.kind === 'constructor')
         return abstract ? [] : [this.call(`new ${owner}`, member.value, classDoc)];

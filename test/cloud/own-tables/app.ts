@@ -19,7 +19,7 @@ const relaybox = new Relaybox(stack, 'Relaybox', {
   tracing: false,
 });
 relaybox.addHandler('Invoice', { messageType: 'ticket.sold', entry: entry(handler) });
-relaybox.addMigration('Tables', { entry: entry('migrate.ts'), folder });
+relaybox.addMigration('Tables', { folder });
 
 const sell = new lambda.Function(stack, 'Sell', {
   code: handlerCode(entry('sell.ts')),

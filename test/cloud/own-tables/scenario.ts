@@ -42,16 +42,16 @@ export class OwnTables {
   async badFile(): Promise<string> {
     const { code, output } = await this.#deploy(
       '003_paid.sql',
-      'ALTER TABLE tickets.invoices ADD paid no_such_type;',
+      'ALTER TABLE tickets.invoices\nADD paid no_such_type;',
     );
     must(code !== 0, `The deploy went through:\n${output}`);
-    const reason = 'type "no_such_type" does not exist';
+    const reason = '003_paid.sql failed at line 2: type "no_such_type" does not exist';
     must(output.includes(reason), output);
     const status = await new Stack(this.#trial.aws, 'Tickets').status();
     must(status === 'UPDATE_ROLLBACK_COMPLETE', `The stack is ${status}:\n${output}`);
-    const { rows } = await this.#trial.pool().query('SELECT files FROM ticket_runs ORDER BY id');
-    const runs = rows.map(({ files }) => files).join();
-    must(runs === '1,2,3', `The rollback must run no old version, but the runs had ${runs} files.`);
+    const { rows } = await this.#trial.pool().query('SELECT name FROM relaybox_migrations ORDER BY name');
+    const recorded = rows.map(({ name }) => name).join();
+    must(recorded === '001_tables.sql,002_number.sql', `The record has ${recorded}.`);
     await this.#sell('third');
     return reason;
   }

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
@@ -10,7 +11,7 @@ import {
   Stack,
   aws_secretsmanager as secrets,
 } from 'aws-cdk-lib';
-import { Template } from 'aws-cdk-lib/assertions';
+import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
 import { Trigger } from 'aws-cdk-lib/triggers';
 import type { Construct } from 'constructs';
 import { describe, expect, test } from 'vitest';
@@ -140,7 +141,6 @@ describe('your function', () => {
     );
     const { VpcConfig } = get(`${LAST}Function`).Properties;
     expect(get(`${OWN}Function`).Properties).toMatchObject({ VpcConfig, Timeout: 540, MemorySize: 1024 });
-    expect(get(`${OWN}Trigger`).Properties.Timeout).toBe('540000');
     const { RELAYBOX_DATABASE } = variables(`${LAST}Function`);
     expect(variables(`${OWN}Function`)).toMatchObject({ RELAYBOX_DATABASE, STAGE: 'dev' });
     const { Statement } = get(`${OWN}FunctionRoleDefaultPolicy`).Properties.PolicyDocument;
@@ -191,6 +191,7 @@ describe('a later deployment', () => {
       for (const [name, value] of Object.entries(environment)) fn.addEnvironment(name, String(value));
     }, LOGINS);
     expect(after.id(`${OWN}Trigger`)).not.toBe(before.id(`${OWN}Trigger`));
+    expect(after.id(`${FIRST}Trigger`)).not.toBe(before.id(`${FIRST}Trigger`));
     expect(after.id(`${LAST}Trigger`)).toBe(before.id(`${LAST}Trigger`));
     expect(after.get(`${LAST}Trigger`).Properties).not.toEqual(before.get(`${LAST}Trigger`).Properties);
     // Lambda publishes no version of an unchanged function.
@@ -237,7 +238,12 @@ test('on an emulator, the rule starts the first run, and each success starts the
 
 describe('the synth', () => {
   test.each<[string, (files: ReturnType<typeof project>) => object, RegExp]>([
-    ['no entry', () => ({ entry: undefined }), /addMigration\('Tables'\) of App\/Relaybox needs `entry`/],
+    [
+      'no entry and no folder',
+      () => ({ entry: undefined, folder: undefined }),
+      /of App\/Relaybox needs a `folder`/,
+    ],
+    ['a baseline with an entry', () => ({ baseline: 'none' }), /`baseline` would have no effect/],
     ['a missing entry', () => ({ entry: 'absent.ts' }), /absent\.ts does not exist/],
     ['a missing folder', () => ({ folder: 'absent' }), /The folder .*absent does not exist/],
     ['a file as the folder', ({ entry }) => ({ folder: entry }), /is a file, but `folder` must be a folder/],
@@ -280,4 +286,40 @@ test("grantProduce takes a function with a version of its own named 'CurrentVers
     relaybox.grantProduce(fn);
   });
   expect(Object.keys(variables('Api')).join()).toContain('RELAYBOX_');
+});
+
+describe('a migration that fails', () => {
+  test('ends by its own timeout, before its trigger would call it again', () => {
+    const { get } = deployed((relaybox) => relaybox.addMigration('Tables', { folder: project().folder }));
+    expect([FIRST, OWN, LAST].map((name) => get(`${name}Trigger`).Properties.Timeout)).toEqual(
+      Array(3).fill('900000'),
+    );
+  });
+
+  test('is foreseen by a warning, for a timeout or a baseline that cannot work', () => {
+    const { stack } = deployed(
+      (relaybox) => relaybox.addMigration('Tables', { folder: project().folder, baseline: '001' }),
+      { migration: { timeout: Duration.minutes(15) } },
+    );
+    for (const advice of ['at most 14 minutes', "Write '001.sql'"])
+      Annotations.fromStack(stack).hasWarning('*', Match.stringLikeRegexp(advice));
+  });
+
+  test("reports the database's reason in a size that CloudFormation takes, and keeps the entry's exports", () => {
+    const { entry } = project();
+    writeFileSync(
+      entry,
+      `export const other = 1;
+      export function handler() { throw new Error('"é"'.repeat(3000), { cause: new Error('no such type') }); }`,
+    );
+    const { get, stack } = deployed((relaybox) => relaybox.addMigration('Tables', { entry }));
+    const { Code, Handler } = get(`${OWN}Function`).Properties;
+    const cwd = join(App.of(stack).outdir, `asset.${Code.S3Key.replace('.zip', '')}`);
+    const invoke = `import('./index.mjs').then(({ handler, other }) =>
+      handler().catch(({ message, stack }) => console.log(JSON.stringify([other, message, stack]))))`;
+    const answer = execFileSync(process.execPath, ['-e', invoke], { cwd, stdio: 'pipe' });
+    expect(Handler).toBe('index.handler');
+    expect(String(answer)).toMatch(/^\[1,"Error: no such type/);
+    expect(answer.length).toBeLessThan(2_500);
+  });
 });

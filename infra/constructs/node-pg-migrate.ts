@@ -1,0 +1,60 @@
+/**
+ * The test kit reads the layouts of many tools, and node-pg-migrate only its own. So a folder can pass the tests, and then
+ * drop a table in a deployment. In doubt this check is silent, because a function with its own filter works.
+ */
+import { readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { firstTokens } from '../../shared/engines/postgres/driver/tx/tokens.ts';
+import { verdictsOn } from '../../shared/migrations/read/down-files.ts';
+import { filesIn } from '../../shared/migrations/read/files.ts';
+import { isSql } from '../../shared/migrations/read/names.ts';
+import { psql, statementsOf } from '../../shared/migrations/read/psql.ts';
+import { type ScriptSyntax, stepsOf } from '../../shared/migrations/read/script.ts';
+import { ownCodeOf } from './handler-code.ts';
+
+const FILTER = /\b(?:ignorePattern|useGlob|migrationLoaderStrategies|readdir|glob)|[{,]file[:,}]/;
+const MOVE = 'Or let Relaybox apply the folder: docs/upgrade.md#move-from-node-pg-migrate-to-the-folder';
+/** Reads only the markers of a script. */
+const MARKERS: ScriptSyntax = { ...psql, command: /(?!)/, finish: (steps) => steps.flatMap(statementsOf) };
+
+/** Throws if `entry` would run a down script of the folder, or none of its SQL files. */
+export function refuseMisreadFolder(entry: string, folder: string): void {
+  if (!runsWholeFolder(ownCodeOf(entry), basename(folder))) return;
+  const problem = problemOf(folder);
+  if (problem !== undefined) throw new Error(`${problem} ${MOVE}`);
+}
+
+function runsWholeFolder(code: string, folder: string): boolean {
+  if (!code.includes('"node-pg-migrate"') || FILTER.test(code)) return false;
+  // Each place where the folder's name stands in a path, with the code that follows it.
+  const uses = code.split(new RegExp(`["'\`/]${folder.replace(/\W/g, '\\$&')}(?=["'\`/])`)).slice(1);
+  const endsPath = /^\/?["'`](?!\+|,["'`]|,\w+\))/;
+  const isExtended = /\b(?:join|resolve)\d*\((?!__dirname\b)\w+,|\$\{(?!__dirname\b)\w+\}\//;
+  return uses.length > 0 && uses.every((rest) => endsPath.test(rest)) && !isExtended.test(code);
+}
+
+function problemOf(folder: string): string | undefined {
+  const all = filesIn(folder);
+  const verdicts = verdictsOn(folder, all.filter(isSql));
+  const skipped = verdicts.find(({ runs }) => runs);
+  if (skipped && !all.some((name) => /^[^/]*\.(?:sql|[cm]?[jt]s)$/i.test(name)))
+    return `${join(folder, skipped.name)} would not run, nor would any other file, because node-pg-migrate reads no subfolders. Move the files up.`;
+  for (const { name, runs, doubt } of verdicts.filter((each) => !each.name.includes('/'))) {
+    const file = join(folder, name);
+    const sql = upHalfOf(readFileSync(file, 'utf8').replace(/^\uFEFF|\0/g, ''));
+    const isDown = !runs && (doubt === undefined || /\.down\.sql$/i.test(name));
+    // node-pg-migrate refuses a folder that lacks a file which it has run.
+    if (isDown && firstTokens(sql, 1).length > 0)
+      return `${file} undoes a migration, but node-pg-migrate would run it as one. Empty that file.`;
+    if (stepsOf(sql, MARKERS).length < statementsOf({ sql, line: 1 }).length)
+      return `${file} has a down section that node-pg-migrate would run too. Begin the two sections with "-- Up Migration" and "-- Down Migration".`;
+  }
+  return undefined;
+}
+
+/** What node-pg-migrate runs of a file. Without its marker for the up section, that is everything. */
+function upHalfOf(script: string): string {
+  const up = script.search(/^\s*--[\s-]*up\s+migration/im);
+  const down = script.search(/^\s*--[\s-]*down\s+migration/im);
+  return up < 0 ? script : script.slice(up, down > up ? down : undefined);
+}

@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest';
+import { refuseMisreadFolder } from '../../../infra/constructs/node-pg-migrate.ts';
+import { type Files, folderOf } from '../../support/folders.ts';
+import { PASTED } from '../../support/pasted-migration.ts';
+
+const [UP, DOWN] = ['CREATE TABLE orders ();\n', 'DROP TABLE orders;\n'];
+const PAIR = { '1.up.sql': UP, '1.down.sql': DOWN };
+
+function check(files: Files, source = PASTED): void {
+  const inFolder = Object.entries({ '.keep': '', ...files }).map(([name, text]) => [
+    `migrations/${name}`,
+    text,
+  ]);
+  const root = folderOf({ 'entry.ts': source, 'pasted.ts': PASTED, ...Object.fromEntries(inFolder) });
+  refuseMisreadFolder(`${root}/entry.ts`, `${root}/migrations`);
+}
+
+test.each<[RegExp, Files, string?]>([
+  [/1.down.sql undoes a migration/, PAIR],
+  [/1.down.sql undoes/, PAIR, "export { handler } from './pasted.ts'; // no ignorePattern"],
+  [/1.sql has a down section/, { '1.sql': `-- migrate:up\n${UP}-- migrate:down\n${DOWN}` }],
+  [/1.sql has a down/, { '1.sql': `${UP}-- Down Migration\n${DOWN}` }],
+  [/migration.sql would not run/, { '1/migration.sql': UP, 'migration_lock.toml': '' }],
+])('the pasted function is refused: %s', (problem, files, source) => {
+  expect(() => check(files, source)).toThrow(problem);
+});
+
+test.each<[string, Files, string?]>([
+  ['an empty folder', {}],
+  ['an archive', { '2.sql': UP, 'archive/1.sql': UP, 'archive/1.down.sql': DOWN }],
+  ['code that reads SQL files', { '1.js': '', 'sql/1.sql': UP }],
+  ['its own markers', { '1.sql': `-- Up Migration\n${UP}-- Down Migration\n${DOWN}` }],
+  ['empty down scripts', { '1.up.sql': `-- migrate:up\n${UP}-- migrate:down\n`, '1.down.sql': '-- none' }],
+  ['a filter', PAIR, PASTED.replace('count: 1', "count: 1, ignorePattern: '.*down.sql'")],
+  ['a subfolder as its dir', { 'pg/1.sql': UP }, PASTED.replace('/migrations`', '/migrations/pg`')],
+  ['another tool', PAIR, PASTED.replace('node-pg-migrate', 'other')],
+])('a function still deploys with %s', (_, files, source) => {
+  expect(() => check(files, source)).not.toThrow();
+});
