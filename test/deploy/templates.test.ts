@@ -12,7 +12,7 @@ const causes = { 'relaybox:notify': 'causes' };
 
 function withOwnTables(): Stack {
   const stack = theApp({ 'relaybox:trial': true, 'relaybox:fixedSubnets': true });
-  stack.relaybox.addMigration('Tables', { entry: 'test/cloud/own-tables/migrate.ts' });
+  stack.relaybox.addMigration('Tables', { folder: 'examples/jobs/migrations' });
   return stack;
 }
 

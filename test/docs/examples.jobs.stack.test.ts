@@ -42,7 +42,7 @@ test('under relaybox local, jobs are retried, polled and delayed, with no queue 
   const queues = Object.keys(Resources).filter((id) => Resources[id].Type === 'AWS::SQS::Queue');
   expect(queues).not.toEqual([]);
   expect(queues.filter((id) => !id.includes('Wake'))).toEqual([]);
-  const args = ['--app', 'cdk.out', '--migrations', 'tables.sql'];
+  const args = ['--app', 'cdk.out'];
   const run = local([...args, '--port', '0', '--no-watch', '--json'], folder);
   const { http, databases } = JSON.parse((await run.says(/^\{"http".*\}$/m))[0]);
   const eventually = (sql: string) =>

@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { App, AssetStaging, aws_lambda as lambda } from 'aws-cdk-lib';
 import { Trigger } from 'aws-cdk-lib/triggers';
 import { expect, test } from 'vitest';
@@ -6,10 +6,15 @@ import { handlerCode, type Relaybox } from '../../infra/index.ts';
 import { query } from '../../local/database/database.ts';
 import { startProject, withSources } from '../support/guides.ts';
 import { local } from '../support/local.ts';
+import { PASTED } from '../support/pasted-migration.ts';
 
 /** Synthesises the start guide's stack in its own folder, as the CDK's command line does. */
-async function synth(folder: string, extend: (relaybox: Relaybox) => void = () => {}): Promise<void> {
-  const { ShopStack } = await import(/* @vite-ignore */ `${folder}/lib/shop-stack.ts`);
+async function synth(
+  folder: string,
+  extend: (relaybox: Relaybox) => void = () => {},
+  file = 'shop-stack',
+): Promise<void> {
+  const { ShopStack } = await import(/* @vite-ignore */ `${folder}/lib/${file}.ts`);
   const home = process.cwd();
   process.chdir(folder);
   try {
@@ -93,4 +98,30 @@ test("a bad file ends the start with the database's error", async () => {
   const { ended, output } = local(['--app', 'cdk.out', '--port', '0'], folder);
   expect(await ended).not.toBe(0);
   expect(output.text).toContain('type "no_such_type" does not exist');
+});
+
+test("a stack with the pasted function moves to the folder by the changelog's steps, and keeps its rows", async () => {
+  const folder = startProject();
+  const synthWith = (file: string, call: string) => {
+    const stack = readFileSync(`${folder}/lib/shop-stack.ts`, 'utf8');
+    writeFileSync(`${folder}/lib/${file}.ts`, stack.replace(/relaybox\.addMigration.*/, call));
+    return synth(folder, undefined, file);
+  };
+  writeFileSync(`${folder}/functions/migrate.ts`, withSources(PASTED));
+  await synthWith(
+    'old',
+    "relaybox.addMigration('Tables', { entry: 'functions/migrate.ts', folder: 'migrations' })",
+  );
+  const { order, rows, says, stop } = await start(folder);
+  await order('123');
+
+  await synthWith(
+    'moved',
+    String(/relaybox\.addMigration\([^`]*baseline[^`]*/.exec(readFileSync('CHANGELOG.md', 'utf8'))),
+  );
+  await says(/Reloaded/);
+  expect(await rows('SELECT o.id, m.name FROM orders AS o, relaybox_migrations AS m')).toEqual([
+    { id: '123', name: '001_tables.sql' },
+  ]);
+  await stop();
 });

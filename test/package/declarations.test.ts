@@ -65,7 +65,6 @@ describe("the manual's blocks", () => {
         'drizzle-orm',
         'knex',
         'kysely',
-        'node-pg-migrate',
         'sequelize',
         'typeorm',
       ),

@@ -34,6 +34,6 @@ export class ServiceStack extends Stack {
       eventPattern: { source: [receives.source], detailType: receives.messageTypes },
       targets: this.relaybox.ingests.map(({ queue }) => new targets.SqsQueue(queue)),
     });
-    this.relaybox.addMigration('Tables', { entry: 'shared/migrate.ts', folder: `${name}/drizzle` });
+    this.relaybox.addMigration('Tables', { folder: `${name}/drizzle` });
   }
 }

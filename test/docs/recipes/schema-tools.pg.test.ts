@@ -2,6 +2,7 @@ import { EntitySchema, MikroORM, type Options } from '@mikro-orm/postgresql';
 import { DataTypes, Sequelize } from 'sequelize';
 import { DataSource, EntitySchema as TypeOrmEntity } from 'typeorm';
 import { expect, inject, onTestFinished, test } from 'vitest';
+import { FileRecord } from '../../../shared/migrations/apply/record.ts';
 import { testRelaybox } from '../../../shared/testing/index.ts';
 import { cli } from '../../support/cli.ts';
 import { moduleOf } from '../../support/recipes.ts';
@@ -63,6 +64,7 @@ test("MikroORM's defaults drop the tables of another schema, and migrate creates
 
 test("the recipe's lists and patterns cover every table and sequence", async () => {
   const { box } = await installed('public');
+  await box.query(new FileRecord('public', 'Tables').createSql());
   const names = async (kind: string) =>
     (
       await box.query<{ relname: string }>(
