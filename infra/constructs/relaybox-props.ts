@@ -62,6 +62,11 @@ export interface RelayboxProps extends NetworkProps {
   readonly tracing?: boolean;
   /** The `service` in logs and metrics. It must be unique in the account and region. @default - made from the construct's path */
   readonly serviceName?: string;
+  /**
+   * The name of what you deploy, such as a version or a commit. `relaybox traffic` and the console mark each change of it.
+   * @default - no release is marked
+   */
+  readonly release?: string;
   /** Findings that you have reviewed, each with a reason. @default - none */
   readonly acceptedFindings?: AcceptedFinding[];
 }

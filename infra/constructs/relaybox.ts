@@ -107,6 +107,7 @@ export class Relaybox extends Construct {
     this.relay = this.createRelay(props);
     this.migration.before(this.relay.function);
     this.maintain = this.createMaintain(props);
+    configure(this.maintain.function, { RELAYBOX_RELEASE: props.release || undefined });
     // After a requeue or resume, work continues at once rather than at the next sweep.
     this.#connectToOutbox(this.maintain.function);
     this.#wakes.grantWake(this.maintain.function);

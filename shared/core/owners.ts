@@ -17,6 +17,8 @@ const deployment = v.object({
   host: v.boolean(),
   /** The deployment shares its lanes on purpose. */
   accepted: v.boolean(),
+  /** A relay leaves published rows in the outbox, where `traffic` can count them. Releases before 0.11.0 don't say. */
+  keepsRows: v.optional(v.boolean()),
 });
 
 /** Times are the database's, in milliseconds. A record that is not written again by `until` has lapsed. */

@@ -37,7 +37,7 @@ describe.each(releases)('the database of $version', (release) => {
       expect(applied.filter((step) => step.startsWith('repair')), 'left to drift repair').toEqual([]);
     } else for (const _ of ['once', 'again']) await runScript(pool, migrationSql(names));
     expect((await migrate(pool, names, { dryRun: true })).pending).toEqual([]);
-    expect(await files()).toEqual(before);
+    expect(await files()).toEqual(expect.arrayContaining(before));
     expect(await states.places()).toEqual(placesAfterFill);
 
     expect(await maintain()).toMatchObject({ repairedKeys: 0 });

@@ -15,6 +15,7 @@ import { scansOf } from '../../shared/operations/reading/find/scans.ts';
 import { inboxRow } from '../../shared/store-suite/inbox/harness.ts';
 import type { Transaction } from '../../shared/transaction/transaction.ts';
 import { type Answering, asGiven, MARK, type Sent, names as usualNames } from './sqlserver-statements.ts';
+import { trafficCalls } from './traffic-calls.ts';
 
 const ID = '01890000-0000-7000-8000-00000000abcd';
 const KEY = 'AB'.repeat(32);
@@ -309,6 +310,7 @@ export async function inboxStatements(names = usualNames, answering = asGiven): 
   await run('claim a probe', () => claimUnkeyed(hintedDatabase(database, names), names, probe));
   await run('claim a probe', () => keys.leaseKeys(probe));
   await run('wait for a key', () => keys.leaseLockedKey(probe, claimed(MARK), 1_000));
+  for (const [, call] of trafficCalls(MARK)) await run('traffic', () => call(operations.traffic));
   await run('orphans', () => maintenance.releaseOrphans(Deadline.in(60_000)));
   await run('keys', () => maintenance.repairKeys(Deadline.in(60_000)));
   await run('normalise', () => maintenance.normalise());

@@ -16,6 +16,7 @@ const tables = [
   'inboxLanes',
   'receipts',
   'workers',
+  'traffic',
   'version',
 ] as const;
 
@@ -77,11 +78,14 @@ export const needs: {
 } = table;
 
 /**
- * What a new login gets. Maintain's rights on the archive serve `erase` and `trace`, which say when they lack them. The
- * startup check must not ask for them: logins from earlier releases don't have them.
+ * What a new login gets. Maintain's rights on the archive and on the traffic serve commands that say when they lack them.
+ * The startup check must not ask for them: logins from earlier releases may not have them.
  */
 export function granted(worker: WorkerKind): Needs {
-  return { ...needs[worker], ...(worker === 'maintain' && { outboxArchive: ['SELECT', 'UPDATE'] }) };
+  return {
+    ...needs[worker],
+    ...(worker === 'maintain' && { outboxArchive: ['SELECT', 'UPDATE'], traffic: all }),
+  };
 }
 
 /** The routines that a kind of function may execute: all of them if it runs the application's code. */
@@ -104,6 +108,11 @@ export interface NewLogin {
 /** The names of all of Relaybox's tables. */
 export function tablesOf(names: Readonly<Record<Relation, string>>): string[] {
   return tables.map((table) => names[table]);
+}
+
+/** The tables that messages depend on. Trouble with the table of traffic only leaves a gap in its charts. */
+export function vitalTablesOf(names: Readonly<Record<Relation, string>>): string[] {
+  return tablesOf(names).filter((table) => table !== names.traffic);
 }
 
 /** Lists needs one privilege at a time. */

@@ -15,6 +15,8 @@ export interface Names extends Pick<TableOptions, 'planHints'> {
   readonly inboxLanes: string;
   readonly receipts: string;
   readonly workers: string;
+  /** @internal */
+  readonly traffic: string;
   readonly version: string;
   /** The names as configured, without quotes. */
   readonly plain: Required<TableNames>;

@@ -12,6 +12,7 @@ import { createLogin, grantsSql } from './schema/grants.ts';
 import { installations } from './schema/installations.ts';
 import { migrate } from './schema/migrate.ts';
 import { migrationSql } from './schema/migration-sql.ts';
+import { publicationWarnings } from './schema/publications.ts';
 
 /** PostgreSQL for `maintain`, `migrate` and the command line. */
 export const postgresAdmin: AdminEngine = {
@@ -25,6 +26,7 @@ export const postgresAdmin: AdminEngine = {
       schemaByDefault: tables.schema === undefined,
       installations: () => installations(source),
       exposure: () => exposure(shielded(source), names),
+      replicationWarnings: (steps) => publicationWarnings(shielded(source), names, steps),
       migrate: (request) => migrate(source, names, request),
       check: () => checkSchema(source, names),
       createLogin: (login) => createLogin(source, names, login),

@@ -37,6 +37,7 @@ export function postgresNames(tables: PostgresTables = {}): Names {
     inboxLanes: within('inbox_lanes'),
     receipts: within('inbox_receipts'),
     workers: within('relaybox_workers'),
+    traffic: within('relaybox_traffic'),
     version: within('relaybox_schema_version'),
     bucket: bucketOf(),
     plain,
@@ -70,6 +71,7 @@ export function postgresNames(tables: PostgresTables = {}): Names {
         lanes: names.lanes,
         receipts: names.receipts,
         workers: names.workers,
+        traffic: names.traffic,
         outbox_sequence: outboxSequence,
         inbox_sequence: inboxSequence,
         ...Object.fromEntries(Object.entries(ownIndexes).map(([key, name]) => [key, `${schema}.${name}`])),
@@ -108,7 +110,7 @@ const inboxIndexes = [
 /** The relations whose names are fixed. */
 const ownRelations = [
   ...['outbox_leases', 'outbox_lanes', 'inbox_keys', 'inbox_lanes', 'inbox_receipts', 'relaybox_workers'],
-  ...['relaybox_schema_version', 'relaybox_backfill', 'relaybox_backfill_order'],
+  ...['relaybox_traffic', 'relaybox_schema_version', 'relaybox_backfill', 'relaybox_backfill_order'],
   ...['due', 'waiting'].map((kind) => indexName('inbox_keys', kind)),
   indexName('inbox_receipts', 'age'),
 ];

@@ -2,12 +2,21 @@ import type { SqlExecutor } from '../../core/executor.ts';
 import type { Transaction } from '../../transaction/transaction.ts';
 import { hasKey, type KeyLease } from './keys.ts';
 import type { LockedKeys } from './locked-keys.ts';
+import { runMsOf } from './run-time.ts';
 import { endedRow, type SettleStatements, type Write } from './settle.ts';
 import { SkippedKeys } from './skipped-keys.ts';
 import type { ClaimedInboxMessage, InboxStore, Marked } from './store.ts';
 
 /** What a mark does about a key that another transaction has locked. */
 export type IfLocked = 'skip' | 'wait';
+
+export interface MarkOptions {
+  /** The transaction's COMMIT may go along. */
+  readonly last: boolean;
+  readonly ifLocked: IfLocked;
+  /** How long the handler ran, by the worker's clock. */
+  readonly runMs: number | null;
+}
 
 /** A mark as an engine reports it. */
 export interface EngineMark extends Marked {
@@ -20,11 +29,10 @@ export interface EngineMark extends Marked {
  * must then be rolled back.
  */
 export interface MarkStatements extends Pick<SettleStatements, 'failing'> {
-  /** If `last` is true, the transaction's COMMIT may go along. */
   markProcessed(
     executor: SqlExecutor,
     messages: readonly ClaimedInboxMessage[],
-    options: { readonly last: boolean; readonly ifLocked: IfLocked },
+    options: MarkOptions,
   ): Promise<EngineMark | undefined>;
   /** Locks a key, runs the write for one of its messages, and ends the key's lease. */
   markUnderKey(
@@ -52,7 +60,7 @@ export function marks<Tx>(engine: MarkStatements, locked: LockedKeys): Marks<Tx>
 
   function processed(transaction: Transaction<Tx>, messages: readonly ClaimedInboxMessage[], last: boolean) {
     return mark(transaction, (ifLocked) =>
-      engine.markProcessed(transaction.executor, messages, { last, ifLocked }),
+      engine.markProcessed(transaction.executor, messages, { last, ifLocked, runMs: runMsOf(transaction) }),
     );
   }
 

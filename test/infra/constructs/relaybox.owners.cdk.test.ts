@@ -42,3 +42,12 @@ test('a handler that sweeps rarely knows its interval, so its record outlasts it
   expect(deployed(() => ({ sleep: true })).handler.relay.sweepSeconds).toBe(3600);
   expect(deployed(() => ({}), { sweepInterval: Duration.minutes(30) }).handler.relay.sweepSeconds).toBe(1800);
 });
+
+test('a release is named to maintain alone, so that it updates no other function', () => {
+  const relaybox = service(new App(), 'Orders', () => ({ release: 'v7' }));
+  relaybox.addHandler('Paid', { messageType: 'paid', code });
+  const named = Template.fromStack(Stack.of(relaybox)).findResources('AWS::Lambda::Function', {
+    Properties: { Environment: { Variables: { RELAYBOX_RELEASE: 'v7' } } },
+  });
+  expect(Object.keys(named)).toEqual([expect.stringContaining('Maintain')]);
+});

@@ -11,6 +11,7 @@ import * as errors from './errors.ts';
 import { type Check, type Effort, Lab, names } from './lab.ts';
 import * as locks from './locks.ts';
 import * as plans from './plans.ts';
+import { exactTraffic } from './traffic.ts';
 
 /** The .NET package's tables keep their indexes, which gives the optimizer more to choose from. */
 function onLegacyTables(check: Check, tables = names): Check {
@@ -53,6 +54,7 @@ export const checks: readonly Check[] = [
   onLegacyTables(locks.keyOrder),
   onLegacyTables(plans.seeks),
   onLegacyTables(plans.history),
+  exactTraffic,
 ];
 
 export interface FirstRun extends Effort {

@@ -14,6 +14,7 @@ export function tableNames(names: Names): Record<Table, string> {
   return {
     ...{ outbox, inbox, leases, lanes, keys, inboxLanes, receipts, workers },
     archive: names.outboxArchive,
+    traffic: names.traffic,
     effects: 'dbo.Effects',
   };
 }

@@ -15,6 +15,7 @@ export const touched: Readonly<Record<Table, string>> = {
   archive: 'correlation_id',
   inbox: 'correlation_id',
   leases: 'lock_token',
+  traffic: 'bookmark',
   lanes: 'paused_by',
   keys: 'lock_token',
   inboxLanes: 'paused_by',

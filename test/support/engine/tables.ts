@@ -41,6 +41,8 @@ export const tableColumns = {
     'lock_token',
     'lost_leases',
     'final_attempt',
+    'due_at_utc',
+    'started_at_utc',
     'blocks_key',
     'erased_at_utc',
   ],
@@ -77,6 +79,7 @@ export const tableColumns = {
   ],
   receipts: ['digest', 'content_digest', 'received_at_utc'],
   workers: ['worker', 'last_cycle_at_utc'],
+  traffic: ['step', 'at_ms', 'kind', 'name', 'bookmark'],
   effects: ['place', 'id'],
 } as const;
 
@@ -94,6 +97,7 @@ export const tableOrder: Readonly<Record<Table, readonly string[]>> = {
   inboxLanes: ['consumer', 'message_type'],
   receipts: ['received_at_utc'],
   workers: ['worker'],
+  traffic: ['step', 'at_ms'],
   effects: ['place'],
 };
 
@@ -114,11 +118,13 @@ const kinds: Readonly<Record<string, Kind>> = {
   sequence: 'digits',
   head_sequence: 'digits',
   place: 'digits',
+  at_ms: 'digits',
   digest: 'bytes',
   retry_count: 'number',
   max_retries: 'number',
   state: 'number',
   bucket: 'number',
+  step: 'number',
   failures: 'number',
   lost_leases: 'number',
   final_attempt: 'number',

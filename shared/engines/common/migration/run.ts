@@ -90,7 +90,7 @@ export async function runMigration(migration: Migration, options: MigrateOptions
   const steps = migration.steps.filter(
     (step) => !done.has(stepKey(step)) && !(step.unlessLegacyIdentity && keepLegacy),
   );
-  // The first version creates every table.
+  // The first version creates every table that a later step alters.
   const upgrades = steps.length > 0 && done.has('1 complete');
   const lost = upgrades ? (await migration.drift()).filter(({ lostTable }) => lostTable) : [];
   const recreations = repairsOf(migration, lost);

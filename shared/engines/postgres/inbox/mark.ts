@@ -2,7 +2,7 @@ import { TransactionError } from '../../../core/errors.ts';
 import type { SqlExecutor } from '../../../core/executor.ts';
 import { type DriverRow, textOrNull } from '../../../core/values.ts';
 import { type KeyLease, keyLeasesOf, keyOf } from '../../../inbox/store/keys.ts';
-import type { EngineMark, IfLocked } from '../../../inbox/store/mark.ts';
+import type { EngineMark, IfLocked, MarkOptions } from '../../../inbox/store/mark.ts';
 import type { ClaimedInboxMessage } from '../../../inbox/store/store.ts';
 import { sqlState } from '../driver/connection-errors.ts';
 import { execute } from '../driver/execute.ts';
@@ -30,10 +30,10 @@ export async function markProcessed(
   executor: SqlExecutor,
   names: Names,
   messages: readonly ClaimedInboxMessage[],
-  { last, ifLocked }: { readonly last: boolean; readonly ifLocked: IfLocked },
+  options: MarkOptions,
 ): Promise<EngineMark | undefined> {
   try {
-    const { rows } = await execute(executor, { ...marking(names, messages, ifLocked), last });
+    const { rows } = await execute(executor, { ...marking(names, messages, options), last: options.last });
     const nextTypes = rows.flatMap(({ next_type }) => (typeof next_type === 'string' ? next_type : []));
     return { nextTypes, skipped: skippedIn(rows, messages) };
   } catch (cause) {
@@ -57,19 +57,23 @@ function skippedIn(rows: readonly DriverRow[], messages: readonly ClaimedInboxMe
 }
 
 /** A single message has statements of its own, which are cheaper. */
-function marking(names: Names, messages: readonly ClaimedInboxMessage[], ifLocked: IfLocked): Statement {
+function marking(
+  names: Names,
+  messages: readonly ClaimedInboxMessage[],
+  { ifLocked, runMs }: MarkOptions,
+): Statement {
   const [only] = messages.length === 1 ? messages : [];
-  if (only?.partitionKey === null) return markOne(names, only);
+  if (only?.partitionKey === null) return markOne(names, { ...only, runMs });
   if (only && !only.followed) {
     const before = [shortenIdleLimit, lockKey(names, only, ifLocked)];
-    return { ...markOneAndAdvance(names, only, ifLocked), before };
+    return { ...markOneAndAdvance(names, { ...only, runMs }, ifLocked), before };
   }
   const { ids, tokens } = leasesOf(messages);
   const keys = keyValues(keyLeasesOf(messages));
-  if (keys.tokens.length === 0) return markMany(names, { ids, tokens });
+  if (keys.tokens.length === 0) return markMany(names, { ids, tokens, runMs });
   const lock = lockKeys(names, keys, ifLocked);
   const before = [shortenIdleLimit, { ...lock, values: (lock.values as string[][]).map(arrayText) }];
-  return { ...markManyAndAdvance(names, { ids, rowTokens: tokens, ...keys }, ifLocked), before };
+  return { ...markManyAndAdvance(names, { ids, rowTokens: tokens, ...keys, runMs }, ifLocked), before };
 }
 
 /** A statement that is sent along takes only text. */
@@ -92,10 +96,11 @@ SELECT (CASE WHEN d.marked = ${count} THEN '1' ELSE '${LOST}' END)::int AS whole
 FROM (SELECT pg_catalog.count(*) AS marked FROM done) AS d${keyed ? ' LEFT JOIN (SELECT DISTINCT head_type FROM kept WHERE due) AS n ON true' : ''}`;
 }
 
-function markSql(names: Names, id: string, token: string): string {
+function markSql(names: Names, id: string, token: string, runMs: string): string {
   return `
 UPDATE ${names.inbox} AS i SET state = ${PROCESSED}, processed_at_utc = clock_timestamp(), ${refundAttempt}, ${endLease},
-  next_attempt_at_utc = NULL, lost_leases = 0, last_error = NULL
+  next_attempt_at_utc = NULL, lost_leases = 0, last_error = NULL, due_at_utc = i.next_attempt_at_utc, timed_replays = i.replays,
+  started_at_utc = clock_timestamp() - ${runMs}::float8 * interval '1 millisecond'
 WHERE ${fence(id, token)}`;
 }
 
@@ -119,11 +124,11 @@ const HELD_KEYS = '(SELECT * FROM given WHERE held)';
  */
 const FIRST_DONE = '(SELECT coalesce(pg_catalog.min(sequence), 0) FROM done)';
 
-const ONE = ['rowId', 'lockToken'] as const;
+const ONE = ['rowId', 'lockToken', 'runMs'] as const;
 const KEY = ['consumer', 'source', 'partitionKey'] as const;
 
 function one(names: Names, $: Placeholders<(typeof ONE)[number]>): string {
-  return markSql(names, `${$.rowId}::uuid`, `${$.lockToken}::uuid`);
+  return markSql(names, `${$.rowId}::uuid`, `${$.lockToken}::uuid`, $.runMs);
 }
 
 /** Finds the key `k` by its parameters. A join that was planned while the table was empty would read every key. */
@@ -156,27 +161,27 @@ WITH done AS (${one(names, $)} RETURNING i.consumer, i.source, i.partition_key, 
 });
 
 /** Every lease has a new token, so ids and tokens need not be paired, and the statement needs no join. */
-function many(names: Names, ids: string, tokens: string, returning = 'true'): string {
-  return `done AS (${markSql(names, `ANY (${ids}::uuid[])`, `ANY (${tokens}::uuid[])`)} RETURNING ${returning}\n)`;
+function many(names: Names, ids: string, tokens: string, runMs: string, returning = 'true'): string {
+  return `done AS (${markSql(names, `ANY (${ids}::uuid[])`, `ANY (${tokens}::uuid[])`, runMs)} RETURNING ${returning}\n)`;
 }
 
 const markMany = statement({
-  parameters: ['ids', 'tokens'],
+  parameters: ['ids', 'tokens', 'runMs'],
   prepared: true,
   writes: true,
   sql: (names, $) => `
-WITH ${many(names, $.ids, $.tokens)}${result(`pg_catalog.cardinality(${$.ids}::uuid[])`, false)}`,
+WITH ${many(names, $.ids, $.tokens, $.runMs)}${result(`pg_catalog.cardinality(${$.ids}::uuid[])`, false)}`,
 });
 
 /** Finds the key `k` of each head `h`. ANY leaves the planner only one lookup per head, for the same reason as `isKey`. */
 const keyOfHead = keyIdentity.map((column) => `k.${column}::text = ANY (ARRAY[h.${column}])`).join(' AND ');
 
 const markManyAndAdvance = statement({
-  parameters: ['ids', 'rowTokens', ...KEYS],
+  parameters: ['ids', 'rowTokens', ...KEYS, 'runMs'],
   prepared: true,
   writes: true,
   sql: (names, $, ifLocked: IfLocked) => `
-WITH ${many(names, $.ids, $.rowTokens, 'i.sequence, i.xmin AS written_by')}, given AS MATERIALIZED (
+WITH ${many(names, $.ids, $.rowTokens, $.runMs, 'i.sequence, i.xmin AS written_by')}, given AS MATERIALIZED (
   SELECT g.*, (SELECT k.head_sequence FROM ${names.keys} AS k WHERE ${sameKey('k', 'g')} LIMIT 1) AS head_sequence,
     ${isHeld(names, sameKey('k', 'g'), ifLocked)} AS held
   FROM ${givenKeys($)}

@@ -1,4 +1,4 @@
-import { canonical, type Drift } from '../../common/migration/drift.ts';
+import { canonical, type Drift, ofTrafficTable } from '../../common/migration/drift.ts';
 import type { Database } from '../driver/database.ts';
 import type { Names } from '../names.ts';
 import { legacyIndexesSql, uniqueKeysOf } from './check.ts';
@@ -84,8 +84,10 @@ export async function schemaDrift(
       ];
     return index ? indexDrift(expected, actual, names) : [...tableDrift(expected, actual, names)];
   };
+  const ofTable = (table: Expected) =>
+    table.name === `${names.schema}.relaybox_traffic` ? driftOf(table).map(ofTrafficTable) : driftOf(table);
   return {
-    tables: [...all.filter(({ index }) => !index).flatMap(driftOf), ...(await routineDrift(database, names))],
+    tables: [...all.filter(({ index }) => !index).flatMap(ofTable), ...(await routineDrift(database, names))],
     indexes: [
       ...all.filter(({ index }) => index).flatMap(driftOf),
       ...[...found.values()].flatMap((table) => table.leftovers.map((name) => leftover(name, table))),

@@ -1,7 +1,7 @@
 import type { SqlExecutor } from '../../../core/executor.ts';
 import type { DriverRow } from '../../../core/values.ts';
 import { type KeyLease, keyLeasesOf } from '../../../inbox/store/keys.ts';
-import type { EngineMark, IfLocked } from '../../../inbox/store/mark.ts';
+import type { EngineMark, IfLocked, MarkOptions } from '../../../inbox/store/mark.ts';
 import { type FailureRow, KEPT_ATTEMPTS, type Write } from '../../../inbox/store/settle.ts';
 import type { ClaimedInboxMessage } from '../../../inbox/store/store.ts';
 import { digestOf } from '../digest.ts';
@@ -21,28 +21,31 @@ export function fence(token: string): string {
 const endLease = '[LockToken] = NULL, [LockedUntilUtc] = NULL';
 const refundAttempt = '[RetryCount] = CASE WHEN i.[RetryCount] > 0 THEN i.[RetryCount] - 1 ELSE 0 END';
 
-const processed = `[State] = 2, [ProcessedAtUtc] = ${now}, ${refundAttempt}, ${endLease},
-  [NextAttemptAtUtc] = NULL, [LostLeases] = 0, [LastError] = NULL`;
+function processed(runMs: string): string {
+  return `[State] = 2, [ProcessedAtUtc] = ${now}, ${refundAttempt}, ${endLease},
+  [NextAttemptAtUtc] = NULL, [LostLeases] = 0, [LastError] = NULL, [DueAtUtc] = i.[NextAttemptAtUtc], [TimedReplays] = i.[Replays],
+  [StartedAtUtc] = DATEADD(millisecond, -CONVERT(INT, ${runMs}), ${now})`;
+}
 
 /** Marks messages Processed in their handler's transaction, and moves their keys on. */
 export async function markProcessed(
   executor: SqlExecutor,
   names: Names,
   messages: readonly ClaimedInboxMessage[],
-  ifLocked: IfLocked,
+  options: MarkOptions,
 ): Promise<EngineMark | undefined> {
   const [only] = messages.length === 1 ? messages : [];
   const keys = keyLeasesOf(messages);
   if (only && !only.followed) {
-    const row = await markOne(executor, names, only, ifLocked);
+    const row = await markOne(executor, names, only, options);
     if (row === undefined) return undefined;
     const nextTypes = typeof row['next_type'] === 'string' ? [row['next_type']] : [];
     return { nextTypes, skipped: row['held'] === 1 ? [] : keys };
   }
-  const write = updating(names, processed, messages);
+  const write = updating(names, processed('@p2'), messages, options.runMs);
   const { rows, ...marked } =
     keys.length > 0
-      ? await markUnderKeys(executor, names, keys, write, ifLocked)
+      ? await markUnderKeys(executor, names, keys, write, options.ifLocked)
       : { rows: (await write(executor)).rows, nextTypes: [], skipped: [] };
   return rows.length === messages.length ? marked : undefined;
 }
@@ -64,19 +67,20 @@ async function markOne(
   executor: SqlExecutor,
   names: Names,
   { consumer, source, partitionKey, rowId, lockToken }: ClaimedInboxMessage,
-  ifLocked: IfLocked,
+  { ifLocked, runMs }: MarkOptions,
 ): Promise<DriverRow | undefined> {
   const token = 'CONVERT(UNIQUEIDENTIFIER, @p2)';
   const mark = (output: string): string => `
-UPDATE i SET ${processed}
+UPDATE i SET ${processed('@p3')}
 ${output}
 FROM ${names.inbox} AS i ${writing}
 WHERE i.[Id] = CONVERT(UNIQUEIDENTIFIER, @p1) AND ${fence(token)}`;
   if (partitionKey === null)
-    return (await executor.query(mark('OUTPUT 1 AS [done]'), [rowId, lockToken])).rows[0];
-  const { rows } = await executor.query(untilError(underKey(names, '@p3', token, mark(''), ifLocked)), [
+    return (await executor.query(mark('OUTPUT 1 AS [done]'), [rowId, lockToken, runMs])).rows[0];
+  const { rows } = await executor.query(untilError(underKey(names, '@p4', token, mark(''), ifLocked)), [
     rowId,
     lockToken,
+    runMs,
     digestOf(consumer, source, partitionKey),
   ]);
   return rows[0];
@@ -138,7 +142,12 @@ export function releasing(names: Names, messages: readonly ClaimedInboxMessage[]
 }
 
 /** Gives the same values to each message that still has its lease. */
-function updating(names: Names, values: string, messages: readonly ClaimedInboxMessage[]): Write {
+function updating(
+  names: Names,
+  values: string,
+  messages: readonly ClaimedInboxMessage[],
+  ...parameters: unknown[]
+): Write {
   const text = `
 UPDATE i SET ${values}
 OUTPUT ${idText('inserted.[Id]')} AS [id]
@@ -146,5 +155,5 @@ FROM OPENJSON(@p1) WITH ([id] UNIQUEIDENTIFIER, [token] UNIQUEIDENTIFIER) AS a
 INNER LOOP JOIN ${names.inbox} AS i ${writing} ON i.[Id] = a.[id]
 WHERE ${fence('a.[token]')}`;
   const leases = messages.map(({ rowId, lockToken }) => ({ id: rowId, token: lockToken }));
-  return (executor) => executor.query(text, [JSON.stringify(leases)]);
+  return (executor) => executor.query(text, [JSON.stringify(leases), ...parameters]);
 }

@@ -54,8 +54,8 @@ export function sqlServerInboxStore<Tx>(
     claimUnkeyed: (query) => claimUnkeyed(source, names, query),
     claimHeads: (query, keys) => claimHeads(source, names, query, keys),
     claimFollowers: (query) => claimFollowers(source, names, query),
-    markProcessed: (executor, messages, { ifLocked }) =>
-      markProcessed(hinted(executor, names), names, messages, ifLocked),
+    markProcessed: (executor, messages, options) =>
+      markProcessed(hinted(executor, names), names, messages, options),
     markUnderKey: (executor, key, write, ifLocked) =>
       markUnderKey(hinted(executor, names), names, key, write, ifLocked),
     failing: (rows) => failing(names, rows),

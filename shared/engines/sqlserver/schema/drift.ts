@@ -1,5 +1,5 @@
 /** Compares a database with the migrations. Each `IF … IS NULL` in them is a test for something that is missing. */
-import { canonical, type Drift } from '../../common/migration/drift.ts';
+import { canonical, type Drift, ofTrafficTable } from '../../common/migration/drift.ts';
 import type { Step } from '../../common/migration/steps.ts';
 import type { Database } from '../driver/database.ts';
 import { literal, type Names } from '../names.ts';
@@ -118,5 +118,6 @@ export async function schemaDrift(
     return `SELECT ${place} AS [place] WHERE ${when}${seen}`;
   });
   const { rows } = await database.query(tests.join('\nUNION ALL '));
-  return all.filter((_, place) => rows.some((row) => row['place'] === place));
+  const found = all.filter((_, place) => rows.some((row) => row['place'] === place));
+  return found.map((drift) => (drift.what.includes(names.traffic) ? ofTrafficTable(drift) : drift));
 }

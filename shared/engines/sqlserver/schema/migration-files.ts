@@ -11,6 +11,7 @@ export const migrationFiles = [
   '0009_implicit_transactions.sql',
   '0010_owners.sql',
   '0011_jobs.sql',
+  '0012_traffic.sql',
 ] as const;
 
 /** The schema version that this build works with. */

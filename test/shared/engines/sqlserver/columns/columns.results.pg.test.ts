@@ -33,6 +33,9 @@ const differences: readonly { calls: RegExp; postgres?: string[]; sqlServer?: st
   // Only PostgreSQL's claims say whether the other kind of message is due.
   { calls: /^inbox\.claim(?:Unkeyed|Heads)/, postgres: ['only_kind'], sqlServer: ['place'] },
   { calls: /^inbox\.claim/, sqlServer: ['place'] },
+  // Each engine has one box whose Failed messages it must search for.
+  { calls: /^operations\.traffic\.ended, outbox/, postgres: ['count'] },
+  { calls: /^operations\.traffic\.ended, inbox/, sqlServer: ['count'] },
   { calls: /^operations\.pause/, postgres: ['paused_by', 'paused_reason'] },
   // `ended` tells apart the rows of one id in PostgreSQL's archive.
   { calls: /^operations\.erasures\.(?:read|find)/, postgres: ['ended'] },

@@ -37,6 +37,7 @@ describe('the locking model finds', () => {
       'cycle: ingest waits at keys.pk, claim',
     ],
     ['a row locked before its key', 'mark keyed', /SELECT @locked = 1 [^;]*;/g, '', 'mark keyed at keys.pk'],
+    ['sums written without the bookmark', 'traffic', /\[Step\] = -1/g, '[Step] = 60', 'cycle: traffic'],
     ['an idle relay that locks a lane', 'lease', /IF @missing > 0/g, '', 'wait: lease waits at leases.pk'],
     ['a lease that locks below its sort', 'lease', /AS c WITH \(/g, '$&UPDLOCK, ', 'starved: lease'],
     ['a read that drops a locked row silently', 'read', /LEFT LOOP/g, 'INNER LOOP', 'order: read'],

@@ -1,4 +1,5 @@
 import type { Names } from '../../../../../shared/engines/sqlserver/names.ts';
+import { BOOKMARK_STEP } from '../../../../../shared/operations/port/traffic.ts';
 
 /** What one reference to a table locks. All of it is read from the statement's text and the migrations. */
 export interface Lock {
@@ -33,7 +34,13 @@ export interface Schema {
 }
 
 /** The tables in which workers meet, with the column that picks one row. Lanes and workers are written a row at a time. */
-const rowKeys = { outbox: 'Id', inbox: 'Id|Identity', keys: 'KeyDigest', leases: 'Bucket' } as const;
+const rowKeys = {
+  outbox: 'Id',
+  inbox: 'Id|Identity',
+  keys: 'KeyDigest',
+  leases: 'Bucket',
+  traffic: 'Digest',
+} as const;
 
 /** A table in a statement. */
 interface Reference {
@@ -61,11 +68,13 @@ export function locksOf(text: string, inTransaction: boolean, schema: Schema): L
       new RegExp(`\\b${alias}\\.(\\[\\w+\\]|\\*)`, 'g'),
     );
     const kept = open ? 'commit' : 'statement';
+    // One row of the table of traffic, which guards the others as a key guards its messages.
+    const isBookmark = table === 'traffic' && after.includes(`[Step] = ${BOOKMARK_STEP}`);
     return {
-      table,
+      table: isBookmark ? 'bookmark' : table,
       index: index?.kind ?? 'pk',
       mode,
-      rows: rowsOf(reference, index?.keys),
+      rows: isBookmark ? 'one' : rowsOf(reference, index?.keys),
       until: mode === '-' || mode === 'S' ? 'read' : kept,
       skips: hint.includes('READPAST'),
       reports: /LEFT (?:LOOP )?JOIN $/.test(before) && hint.includes('READPAST'),

@@ -68,9 +68,9 @@ function moments(actor: Actor): Moment[] {
   });
 }
 
-/** A message is behind a gate once the actor has locked its bucket's lease or its key. */
+/** A message is behind a gate once the actor has locked its bucket's lease or its key. The gate of traffic is its bookmark. */
 function gated({ locks }: Actor, lock: Lock): boolean {
-  const gate = { outbox: 'leases', inbox: 'keys' }[lock.table];
+  const gate = { outbox: 'leases', inbox: 'keys', traffic: 'bookmark' }[lock.table];
   return locks.slice(0, locks.indexOf(lock)).some((earlier) => earlier.table === gate && keeps(earlier));
 }
 

@@ -1,0 +1,46 @@
+/** What will be due. It is read from the waiting messages and never stored, so it names every type, as `status` does. */
+import { Deadline } from '../../core/deadline.ts';
+import type { Operations } from '../port/port.ts';
+import type { EntryFilter } from '../port/traffic.ts';
+import { closingTime } from '../port/wait-limit.ts';
+import { lanesWithMessages } from '../reading/status.ts';
+import { backlogLimit, type LaneName } from '../responses/index.ts';
+import { laneColumns } from './entries.ts';
+import type { Steps } from './period.ts';
+
+const MOST_LANES = 500;
+const MOST_MS = 10_000;
+
+export interface Upcoming {
+  /** The messages by the start of their step, for each lane as JSON. */
+  readonly lanes: ReadonlyMap<string, ReadonlyMap<number, number>>;
+  /** The lanes that were not read to their end. */
+  readonly unfinished: ReadonlySet<string>;
+}
+
+export async function readUpcoming(
+  store: Operations,
+  { since, until, step }: Steps,
+  filter: EntryFilter,
+  now: number,
+): Promise<Upcoming> {
+  const deadline = Deadline.in(Math.min(MOST_MS, closingTime().remainingMs()));
+  const asked = (await lanesWithMessages(store)).filter((lane) => matches(lane, filter));
+  const query = { since: Math.max(since, now), until, step, rows: backlogLimit };
+  const lanes = new Map<string, ReadonlyMap<number, number>>();
+  const unfinished = new Set(asked.map((lane) => JSON.stringify(lane)));
+  for (const lane of asked.slice(0, MOST_LANES)) {
+    if (deadline.remainingMs() <= 0) break;
+    const counts = await store.traffic.upcoming(lane, query);
+    const messages = [...counts.values()].reduce((total, count) => total + count, 0);
+    if (messages > 0) lanes.set(JSON.stringify(lane), counts);
+    if (messages < query.rows) unfinished.delete(JSON.stringify(lane));
+  }
+  return { lanes, unfinished };
+}
+
+function matches(lane: LaneName, filter: EntryFilter): boolean {
+  const columns = laneColumns(lane);
+  const fields = ['kind', 'consumer', 'name'] as const;
+  return fields.every((field) => filter[field] === null || filter[field] === columns[field]);
+}
