@@ -10,7 +10,7 @@ import { filesIn } from '../../shared/migrations/read/files.ts';
 import { isSql } from '../../shared/migrations/read/names.ts';
 import { psql, statementsOf } from '../../shared/migrations/read/psql.ts';
 import { type ScriptSyntax, stepsOf } from '../../shared/migrations/read/script.ts';
-import { ownCodeOf } from './handler-code.ts';
+import { ownCodeOf } from './bundler.ts';
 
 const FILTER = /\b(?:ignorePattern|useGlob|migrationLoaderStrategies|readdir|glob)|[{,]file[:,}]/;
 const MOVE = 'Or let Relaybox apply the folder: docs/upgrade.md#move-from-node-pg-migrate-to-the-folder';

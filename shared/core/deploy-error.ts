@@ -10,18 +10,26 @@ const LEAST_BYTES = 300;
  */
 export function withDeployError<Given extends unknown[], Result>(
   handler: (...given: Given) => Result,
-  describe: (error: unknown) => string = errorText,
 ): (...given: Given) => Promise<Awaited<Result>> {
   return async (...given): Promise<Awaited<Result>> => {
     try {
       return await handler(...given);
     } catch (error) {
-      const reason = describe(error);
-      const line = { level: 'ERROR', message: 'The migration failed', reason, stack: errorStack(error) };
-      process.stderr.write(`${JSON.stringify(line)}\n`);
-      throw Object.assign(new Error(shortened(reason)), { name: Object(error).name ?? 'Error', stack: '' });
+      const reason = errorText(error);
+      const shown = deployError(Object(error).name ?? 'Error', reason);
+      // Lambda itself logs the error that it reports.
+      const rest = { ...(shown.message !== reason && { reason }), stack: errorStack(error) };
+      process.stderr.write(
+        `${JSON.stringify({ level: 'ERROR', message: 'The migration failed', ...rest })}\n`,
+      );
+      throw shown;
     }
   };
+}
+
+/** An error that fits into CloudFormation's response. */
+export function deployError(name: string, reason: string): Error {
+  return Object.assign(new Error(shortened(reason)), { name, stack: '' });
 }
 
 /** The last line stays whole if it can, because it may be a statement for the reader to run. */

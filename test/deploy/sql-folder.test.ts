@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { folderFunction } from '../../shared/lambda/postgres/sql-folder.ts';
 import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { readFolder } from '../../shared/migrations/folder/read-folder.ts';
-import { folderOf } from '../support/folders.ts';
+import { projectFolder } from '../support/project-folder.ts';
 import { serveSecrets } from '../support/secrets-manager.ts';
 import { advisoryLocks } from '../support/session-locks.ts';
 import { SHOP, stage } from '../support/stage.ts';
@@ -19,7 +19,7 @@ test.each([
   const secretArn = 'arn:aws:secretsmanager:us-east-1:111122223333:secret:database';
   const host = { host: 'localhost', port, ca, database: db.name, secretArn, proxy };
   const settings = readSettings({ RELAYBOX_DATABASE: JSON.stringify(host) });
-  const handler = folderFunction({ id: 'Tables', files: readFolder(folderOf(SHOP)) }, settings);
+  const handler = folderFunction({ id: 'Tables', files: readFolder(projectFolder(SHOP)) }, settings);
   await expect(handler({})).rejects.toThrow('Set migrationHostname or migrationPort');
   expect(await advisoryLocks(db.pool)).toBe(0);
   expect(await db.deploy(SHOP)).toHaveLength(2);

@@ -4,8 +4,8 @@ import { expect, onTestFinished } from 'vitest';
 import { folderFunction } from '../../shared/lambda/postgres/sql-folder.ts';
 import { readFolder } from '../../shared/migrations/folder/read-folder.ts';
 import { createEmptyDatabase, urlAs } from './database.ts';
-import { type Files, folderOf } from './folders.ts';
 import { LONG_MS } from './patience.ts';
+import { type Files, projectFolder } from './project-folder.ts';
 
 interface Options {
   id?: string;
@@ -23,7 +23,7 @@ export async function stage(before = '') {
 
   /** Resolves to the files that ran. */
   async function deploy(files: Files, { id = 'Tables', baseline, url = db.url, ms = LONG_MS }: Options = {}) {
-    const folder = JSON.parse(JSON.stringify({ id, baseline, files: readFolder(folderOf(files)) }));
+    const folder = JSON.parse(JSON.stringify({ id, baseline, files: readFolder(projectFolder(files)) }));
     const handler = folderFunction(folder, { database: { url }, tables: {} });
     return (await handler({}, { getRemainingTimeInMillis: () => ms })).ran;
   }

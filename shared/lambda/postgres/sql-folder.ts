@@ -1,4 +1,4 @@
-import { withDeployError } from '../../core/deploy-error.ts';
+import { deployError } from '../../core/deploy-error.ts';
 import { errorText } from '../../core/error-text.ts';
 import { ConfigurationError } from '../../core/errors.ts';
 import { connect } from '../../engines/postgres/driver/connections.ts';
@@ -16,19 +16,21 @@ export function folderFunction(
   folder: Folder,
   settings?: Pick<Settings, 'database' | 'tables'>,
 ): FolderFunction {
-  const apply: FolderFunction = (_event, context) =>
+  return (_event, context) =>
     invocation(context, async ({ deadline, telemetry: { logger } }) => {
       const { database, tables } = settings ?? readSettings();
       const seconds = ('url' in database ? undefined : database.connectSeconds) ?? 30;
       const source = connect(connectionSettings(database, 'postgres'), { connectTimeoutMs: seconds * 1000 });
       try {
         return { ran: await applyFolder(source, { folder, names: postgresNames(tables), deadline, logger }) };
+      } catch (error) {
+        // Our error has masked what it quotes. Masking it again could take a file's name for a secret, and cut off the rest.
+        throw deployError(
+          Object(error).name,
+          error instanceof ConfigurationError ? error.message : errorText(error),
+        );
       } finally {
         await source.end();
       }
     });
-  // Such an error has masked what it quotes. Masking it again could take a file's name for a secret, and cut off the rest.
-  return withDeployError(apply, (error) =>
-    error instanceof ConfigurationError ? error.message : errorText(error),
-  );
 }

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { bundleHandler } from '../../../infra/constructs/handler-code.ts';
+import { bundleHandler } from '../../../infra/constructs/bundler.ts';
 
 /** As on Lambda, init ends when the import does. Work that is still pending then counts for the invocation. */
 const COLD_START = `const cpuMs = () => (process.cpuUsage().user + process.cpuUsage().system) / 1000;

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { errorText } from '../../../shared/core/error-text.ts';
 import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
-import { folderOf } from '../../support/folders.ts';
 import { withSources } from '../../support/guides.ts';
 import { createMigratedDatabase } from '../../support/migrated.ts';
 import { LONG_MS } from '../../support/patience.ts';
+import { projectFolder } from '../../support/project-folder.ts';
 import { moduleOf } from '../../support/recipes.ts';
 
 const db = await createMigratedDatabase();
@@ -13,7 +13,7 @@ afterAll(() => closeConnections().then(db.drop));
 
 function drizzleExample() {
   const source = readFileSync('examples/shop/shared/migrate.ts', 'utf8');
-  const folder = folderOf({
+  const folder = projectFolder({
     'migrate.ts': withSources(source).replace('__dirname', 'import.meta.dirname'),
     'drizzle/0000.sql': 'ALTER TABLE orders ADD note text',
     'drizzle/meta/_journal.json': '{"entries":[{"when":1,"tag":"0000"}]}',

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { refuseMisreadFolder } from '../../../infra/constructs/node-pg-migrate.ts';
-import { type Files, folderOf } from '../../support/folders.ts';
 import { PASTED } from '../../support/pasted-migration.ts';
+import { type Files, projectFolder } from '../../support/project-folder.ts';
 
 const [UP, DOWN] = ['CREATE TABLE orders ();\n', 'DROP TABLE orders;\n'];
 const PAIR = { '1.up.sql': UP, '1.down.sql': DOWN };
@@ -11,7 +11,7 @@ function check(files: Files, source = PASTED): void {
     `migrations/${name}`,
     text,
   ]);
-  const root = folderOf({ 'entry.ts': source, 'pasted.ts': PASTED, ...Object.fromEntries(inFolder) });
+  const root = projectFolder({ 'entry.ts': source, 'pasted.ts': PASTED, ...Object.fromEntries(inFolder) });
   refuseMisreadFolder(`${root}/entry.ts`, `${root}/migrations`);
 }
 

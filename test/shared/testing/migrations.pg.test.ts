@@ -8,7 +8,7 @@ import { migrationSql } from '../../../shared/engines/postgres/schema/migration-
 import { inboxHandler, sqsConsumer } from '../../../shared/lambda/postgres/index.ts';
 import { sqsEvent, testRelaybox } from '../../../shared/testing/index.ts';
 import { createDatabase } from '../../support/database.ts';
-import { folderOf } from '../../support/folders.ts';
+import { projectFolder } from '../../support/project-folder.ts';
 import { watchWarnings } from '../../support/warnings.ts';
 
 const url = inject('postgresUrl');
@@ -48,7 +48,7 @@ describe('migration files', () => {
   const drop = 'DROP TABLE notes;\n';
 
   test('run as their own tools would run them', async () => {
-    const migrations = folderOf({
+    const migrations = projectFolder({
       '1.sql': `\uFEFFCREATE TABLE notes (id serial, note text);\r\n`,
       '2.SQL': Buffer.from(`\uFEFF${add('Café')}`, 'utf16le'),
       '3.sql': `-- migrate:up\r${add('dbmate')}-- migrate:down\r${drop}`,
@@ -78,13 +78,13 @@ describe('migration files', () => {
   test('may have a comment in a code page', async () => {
     const { url, client } = await emptyDatabase();
     const script = Buffer.from("-- Müller's table\nCREATE TABLE notes (/* é */ note text);", 'latin1');
-    await runSqlFiles(url, 'postgres', [folderOf({ 'a.sql': script })]);
+    await runSqlFiles(url, 'postgres', [projectFolder({ 'a.sql': script })]);
     expect((await client.query('SELECT note FROM notes')).rows).toEqual([]);
   });
 
   test('may be the script of migrate --sql', async () => {
     const { url, client } = await emptyDatabase();
-    await runSqlFiles(url, 'postgres', [folderOf({ 'relaybox.sql': migrationSql(postgresNames()) })]);
+    await runSqlFiles(url, 'postgres', [projectFolder({ 'relaybox.sql': migrationSql(postgresNames()) })]);
     expect((await client.query('SELECT * FROM outbox_messages')).rows).toEqual([]);
   });
 
@@ -96,7 +96,7 @@ describe('migration files', () => {
     [{ 'a.sql': 'SELECT 1;\n\0' }, /line 2.*NUL/],
     [{ '001_orders.ts': '' }, /001_orders\.ts/],
   ])('are refused with the file and the cause (%#)', async (files, cause) => {
-    await expect(runSqlFiles(url, 'postgres', [folderOf(files)])).rejects.toThrow(cause);
+    await expect(runSqlFiles(url, 'postgres', [projectFolder(files)])).rejects.toThrow(cause);
   });
 
   test('at a missing path with a space are not taken for SQL', async () => {
@@ -147,7 +147,10 @@ test('too many keys leave the transaction usable, and a full lock table names se
 
 test('the kit runs a folder that a deployment would refuse, and warns of its file', async () => {
   const warnings = watchWarnings();
-  const own = await testRelaybox({ url, migrations: folderOf({ 'tables.sql': 'CREATE TABLE notes ()' }) });
+  const own = await testRelaybox({
+    url,
+    migrations: projectFolder({ 'tables.sql': 'CREATE TABLE notes ()' }),
+  });
   onTestFinished(() => own.close());
   expect(await own.query('TABLE notes')).toEqual([]);
   expect(warnings()).toEqual([expect.stringMatching(/would refuse.*tables\.sql has no number/)]);

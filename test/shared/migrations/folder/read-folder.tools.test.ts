@@ -4,7 +4,7 @@ import { FileRecord } from '../../../../shared/migrations/apply/record.ts';
 import { digestOf } from '../../../../shared/migrations/folder/folder.ts';
 import { LIMITS, readFolder } from '../../../../shared/migrations/folder/read-folder.ts';
 import { statementsIn } from '../../../../shared/migrations/folder/statements.ts';
-import { folderOf } from '../../../support/folders.ts';
+import { projectFolder } from '../../../support/project-folder.ts';
 import { callsOf } from '../../../support/work.ts';
 
 const FIRST = { '1_orders.sql': 'CREATE TABLE orders ()' };
@@ -30,21 +30,21 @@ test.each([
   ['2.sql', '\\i other.sql', 'only psql can run'],
   ['2.sql', Buffer.from("SELECT 'é'", 'latin1'), 'is not UTF-8'],
 ])('%s is refused by name for %j', (name, text, problem) => {
-  expect(() => readFolder(folderOf({ ...FIRST, [name]: text }))).toThrow(
+  expect(() => readFolder(projectFolder({ ...FIRST, [name]: text }))).toThrow(
     new RegExp(`${name.split('/').at(-1)} .*${problem}`),
   );
 });
 
 test("a file that drizzle-kit's journal lacks is refused", () => {
   const journal = { 'meta/_journal.json': '{"entries":[{"tag":"1_orders"}]}', 'meta/1_snapshot.json': '{}' };
-  expect(readFolder(folderOf({ ...FIRST, ...journal }))).toHaveLength(1);
-  expect(() => readFolder(folderOf({ ...FIRST, ...journal, '2.sql': '' }))).toThrow(
+  expect(readFolder(projectFolder({ ...FIRST, ...journal }))).toHaveLength(1);
+  expect(() => readFolder(projectFolder({ ...FIRST, ...journal, '2.sql': '' }))).toThrow(
     '2.sql is not in the same',
   );
 });
 
 test('notes, down files and what only looks doubtful pass', () => {
-  const folder = folderOf({
+  const folder = projectFolder({
     ...FIRST,
     '1_orders.down.sql': 'DROP TABLE orders',
     '2.sql': `SAVEPOINT a; SELECT '\${name}', '{1}'; ROLLBACK TO a;\n-- Rollback:\n-- DROP TABLE a;\nDROP TABLE b;`,
@@ -81,7 +81,7 @@ test.each([
   ['files', () => Object.fromEntries(times(LIMITS.files + 1).map((n) => [`${n}.sql`, '']))],
   ['bytes', () => ({ '1.sql': ' '.repeat(LIMITS.bytes + 1) })],
 ])('a folder with too many %s is refused', (unit, files) => {
-  expect(() => readFolder(folderOf(files()))).toThrow(`${unit} of SQL, and the limit is`);
+  expect(() => readFolder(projectFolder(files()))).toThrow(`${unit} of SQL, and the limit is`);
 });
 
 test('reading and comparing ten times as many files takes about ten times the work', () => {
@@ -90,7 +90,7 @@ test('reading and comparing ten times as many files takes about ten times the wo
       [`${n}_a.up.sql`, `CREATE TABLE t${n} ()`],
       [`${n}_a.down.sql`, `DROP TABLE t${n}`],
     ]);
-    const path = folderOf(Object.fromEntries(pairs));
+    const path = projectFolder(Object.fromEntries(pairs));
     const calls = callsOf(() => {
       const files = readFolder(path);
       const entries = files.map((file, n) => ({

@@ -1,0 +1,172 @@
+/** Bundles an `entry` with the project's esbuild. `relaybox local` uses this too, so it imports nothing of the CDK. */
+import { existsSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join, relative, resolve } from 'node:path';
+import { bundlingOptions } from './bundling.ts';
+import { exportsBareFunction } from './default-export.ts';
+
+/** How an `entry` is bundled. */
+export interface HandlerBundling {
+  /** Modules to leave out, for example because a layer provides them. @default - only ORM drivers that are not installed */
+  readonly externalModules?: string[];
+  /** Whether to minify the bundle. @default true */
+  readonly minify?: boolean;
+  /** Makes stack traces point to your source lines, at the price of a slower cold start. @default true */
+  readonly sourceMap?: boolean;
+  /** Expressions to replace at build time, such as `process.env.STAGE`. @default - none */
+  readonly define?: Record<string, string>;
+  /** Extra conditions for resolving `exports` and `imports` in package.json. @default - none */
+  readonly conditions?: string[];
+  /** The path of a tsconfig file. @default - the nearest tsconfig.json */
+  readonly tsconfig?: string;
+  /** esbuild loaders by file extension, such as `{ '.sql': 'text' }`. @default - none */
+  readonly loader?: Record<string, string>;
+  /** Code to put at the top of the bundle. `require` is already defined there. @default - none */
+  readonly banner?: string;
+}
+
+/** Knex and TypeORM refer to the drivers of every database that they support. */
+const OPTIONAL_DRIVERS = [
+  'better-sqlite3',
+  'expo-sqlite',
+  'mariadb',
+  'mysql',
+  'mysql2',
+  'oracledb',
+  'pg-query-stream',
+  'sqlite3',
+  'tedious',
+];
+
+/** The names that a bundle exports. Undefined if only running it would show them all. */
+type Exports = readonly string[] | undefined;
+
+export interface Bundled {
+  readonly exports: Exports;
+  readonly sources: readonly string[];
+}
+
+/** Writes `index.mjs` and its source map into `folder`. */
+export function bundleHandler(entry: string, folder: string, options: HandlerBundling = {}): Bundled {
+  const { sourceMap = true, banner = '' } = options;
+  const outfile = join(folder, 'index.mjs');
+  const { metafile } = esbuildFor(entry).buildSync(buildOptions(entry, outfile, options));
+  if (sourceMap) rebaseSourceMap(`${outfile}.map`);
+  // esbuild does not read a banner.
+  const exports = /\bexport\b/.test(banner) ? undefined : exportsOf(entry, outfile, metafile);
+  return { exports, sources: sourcesIn(entry, metafile) };
+}
+
+/** The full paths of the files in a bundle, without those of installed packages. */
+export function sourcesIn(entry: string, { inputs }: Metafile): string[] {
+  const from = realpathSync(dirname(entry));
+  return Object.keys(inputs)
+    .filter((input) => !input.includes('node_modules/'))
+    .map((input) => resolve(from, input.replace(/ with \{.*\}$/, '')))
+    .filter(existsSync);
+}
+
+export function buildOptions(
+  entry: string,
+  outfile: string,
+  options: HandlerBundling,
+): Record<string, unknown> {
+  const {
+    minify = true,
+    sourceMap = true,
+    externalModules = [],
+    conditions = [],
+    banner = '',
+    loader = {},
+  } = options;
+  const absent = OPTIONAL_DRIVERS.filter((name) => !isInstalled(name, entry));
+  return {
+    ...bundlingOptions,
+    entryPoints: [entry],
+    outfile,
+    metafile: true,
+    minify,
+    loader,
+    sourcemap: sourceMap,
+    sourcesContent: false,
+    external: [...bundlingOptions.external, ...absent, ...externalModules],
+    define: { ...bundlingOptions.define, ...options.define },
+    conditions: ['module', ...conditions],
+    banner: { js: bundlingOptions.banner.js + banner },
+    ...(options.tsconfig && { tsconfig: resolve(options.tsconfig) }),
+    // Keeps this machine's paths out of the bundle.
+    absWorkingDir: dirname(entry),
+  };
+}
+
+interface Metafile {
+  readonly inputs: Readonly<Record<string, unknown>>;
+  readonly outputs: Readonly<Record<string, { readonly exports?: readonly string[] }>>;
+}
+
+function exportsOf(entry: string, bundle: string, { outputs }: Metafile): Exports {
+  const names = Object.values(outputs).flatMap((output) => output.exports ?? []);
+  // The handler may be a member of the default export. That is where the exports of a CommonJS entry end up.
+  if (names.includes('default') && !exportsBareFunction(readFileSync(entry, 'utf8'))) return undefined;
+  // An `export *` stays in the bundle only if its module is external.
+  return /\bexport ?\* ?from ?"/.test(readFileSync(bundle, 'utf8')) ? undefined : names;
+}
+
+/**
+ * esbuild writes paths relative to the output folder, which would make the asset's hash depend on where that is. So assume
+ * the usual `cdk.out/<asset>`. Stacks then show real paths on a laptop, and paths from the project's root on Lambda.
+ */
+function rebaseSourceMap(file: string): void {
+  const map = JSON.parse(readFileSync(file, 'utf8')) as { sources: string[] };
+  const root = join(realpathSync('.'), 'cdk.out', 'asset');
+  // Not every source is a path. The alias for `node:http` is a URL, which each version of esbuild writes differently.
+  map.sources = map.sources.map((source) =>
+    source.startsWith('../') ? relative(root, resolve(dirname(file), source)).replaceAll('\\', '/') : source,
+  );
+  writeFileSync(file, JSON.stringify(map));
+}
+
+function isInstalled(name: string, from: string): boolean {
+  try {
+    return Boolean(createRequire(from).resolve(name));
+  } catch {
+    return false;
+  }
+}
+
+interface Built {
+  readonly metafile: Metafile;
+  readonly outputFiles?: readonly { readonly text: string }[];
+}
+
+interface Esbuild {
+  build(options: Record<string, unknown>): Promise<Built>;
+  buildSync(options: Record<string, unknown>): Built;
+}
+
+export function esbuildFor(entry: string): Esbuild {
+  const from = [entry, resolve('package.json'), import.meta.filename].find((each) =>
+    isInstalled('esbuild', each),
+  );
+  if (from !== undefined) return createRequire(from)('esbuild');
+  throw new Error(
+    `Bundling ${entry} requires esbuild. Run "npm install --save-dev esbuild", or pass \`code\` or \`function\` instead.`,
+  );
+}
+
+/** The code of an entry and its relative imports, without comments and spaces. Empty if that needs bundling options. */
+export function ownCodeOf(entry: string): string {
+  const file = resolve(entry);
+  const options = { bundle: true, packages: 'external', platform: 'node', format: 'esm', logLevel: 'silent' };
+  try {
+    const built = esbuildFor(file).buildSync({
+      ...options,
+      entryPoints: [file],
+      minifyWhitespace: true,
+      write: false,
+    });
+    return built.outputFiles?.[0]?.text ?? '';
+  } catch {
+    return '';
+  }
+}

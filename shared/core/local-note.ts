@@ -1,0 +1,27 @@
+/** The type of a `LocalNote` in a cloud assembly's metadata. That is in no template or asset, so it is never deployed. */
+export const LOCAL_NOTE = 'relaybox:local';
+
+/** What the constructs tell `relaybox local` about a function. */
+export interface LocalNote {
+  /** The file name of the function's template. */
+  readonly template: string;
+  readonly logicalId: string;
+  readonly bundle?: BundleNote;
+  readonly handles?: Handles;
+}
+
+/** How the synth made a bundle. Each path starts at the folder of the template. */
+export interface BundleNote {
+  readonly entry: string;
+  readonly tsconfig?: string;
+  /** The other bundling options, as JSON. */
+  readonly options: string;
+  /** The files in the bundle, without those of installed packages. */
+  readonly sources: readonly string[];
+}
+
+/** The lanes of an inbox handler. */
+export interface Handles {
+  readonly consumer: string;
+  readonly messageTypes: readonly string[];
+}
