@@ -86,7 +86,7 @@ function functions(sqsUrl: string, options: ExampleOptions): FunctionSpec[] {
     { ...ours('outbox-relay'), concurrency: 2 },
     { ...ours('inbox-ingest'), timeoutMs: 10_000 },
     { ...theirs('place-order'), concurrency: 2 },
-    theirs('invoice-on-order-placed'),
+    { ...theirs('invoice-on-order-placed'), handles: [{ consumer: '', messageTypes: ['order.placed'] }] },
     theirs('email-on-order-placed'),
   ].map((spec) => {
     const change = options.functions?.[spec.name];

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
 /** Listens on loopback only and returns the port. Pass 0 for a free one. */
@@ -13,6 +13,12 @@ export async function closeNow(server: Server): Promise<void> {
   if (!server.listening) return;
   server.close().closeAllConnections();
   await once(server, 'close');
+}
+
+/** Rejects if the port is in use. For 0, it returns a free one. */
+export async function probePort(port: number): Promise<number> {
+  const server = createServer();
+  return await listenOnLoopback(server, port).finally(() => closeNow(server));
 }
 
 export class BodyTooLarge extends Error {}

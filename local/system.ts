@@ -19,8 +19,8 @@ export interface Platform extends Brokers {
 }
 
 export interface SystemOptions extends HostOptions {
-  /** @default a free one */
-  readonly httpPort?: number;
+  /** A server that the caller runs and stops. @default - a new one, on a free port */
+  readonly http?: HttpTrigger;
   /** Runs between the app's migrations and its CDK triggers. */
   readonly afterMigrations?: () => Promise<void>;
   /** Hooks into the deliveries from a queue, by the queue's name. */
@@ -72,8 +72,8 @@ export async function deploy<On extends Platform>(
       eventText(randomUUID(), { Source: 'aws.events', DetailType: 'Scheduled Event', Detail: '{}' });
     schedules.push(new Schedule(schedule, () => deliver(wiring, schedule.target, event())));
   }
-  const http = await startHttpTrigger({ host, routes: app.routes, port: options.httpPort ?? 0 });
-  cleanup.defer(() => http.stop());
+  const http = options.http ?? (await startHttpTrigger({ host, routes: app.routes }));
+  if (!options.http) cleanup.defer(() => http.stop());
 
   async function stopSending(): Promise<void> {
     // What runs may finish. The cleanup ends it otherwise, and waits for that.
@@ -84,13 +84,17 @@ export async function deploy<On extends Platform>(
   return { ...platform, app, http, host, stopSending };
 }
 
-function variables(
-  { databaseUrl, databases, endpoints }: Platform,
+export function databaseUrlOf(
+  { databaseUrl, databases }: Pick<Platform, 'databaseUrl' | 'databases'>,
   functionName: string,
-): Record<string, string> {
-  const own = databases?.find(({ functions }) => functions.includes(functionName));
+): string {
+  return databases?.find(({ functions }) => functions.includes(functionName))?.url ?? databaseUrl;
+}
+
+function variables(platform: Platform, functionName: string): Record<string, string> {
+  const { endpoints } = platform;
   return {
-    RELAYBOX_DATABASE_URL: own?.url ?? databaseUrl,
+    RELAYBOX_DATABASE_URL: databaseUrlOf(platform, functionName),
     // Metrics cost nothing here, and only the full set says which lane a figure belongs to.
     RELAYBOX_MONITORING: 'full',
     AWS_ENDPOINT_URL_SQS: endpoints.sqs,

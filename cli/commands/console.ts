@@ -1,3 +1,4 @@
+import type { ServeConsole } from '../../local/consoles.ts';
 import { SchemaError } from '../../shared/core/errors.ts';
 import type { Cli } from '../command.ts';
 import { placeOf, serviceOf } from '../console/about.ts';
@@ -6,7 +7,7 @@ import { type About, startConsole } from '../console/server.ts';
 import { withCode } from '../errors.ts';
 import { duration, type TargetOptions, whoAmI, whole } from '../options.ts';
 import { print, remark } from '../output.ts';
-import { isReadOnly, type Target, useFunction } from '../target.ts';
+import { isReadOnly, type Target, useFunction, withTargetOf } from '../target.ts';
 
 interface ConsoleOptions extends TargetOptions {
   readonly port?: number;
@@ -50,6 +51,23 @@ async function run(target: Target, options: ConsoleOptions): Promise<undefined> 
   if (options.open && !json && process.stdout.isTTY) openBrowser(url);
   await Promise.race([stopped, idle.then(() => remark('The console shut down because it was idle.'))]);
   await end();
+}
+
+/** Serves the console beside `relaybox local`, until `end`. */
+export function serveConsole(options: TargetOptions, source: string | undefined): ReturnType<ServeConsole> {
+  const stop = Promise.withResolvers<void>();
+  return new Promise((resolve, reject) => {
+    const ended = withTargetOf(options, async (target) => {
+      const about = aboutOf({ ...options, open: false }, target, source === undefined ? [] : [source]);
+      const { url, end } = await startConsole(target, about, { port: 0, idleSeconds: IDLE_SECONDS });
+      resolve({ url, end: stopAndWait });
+      await stop.promise.then(end);
+    }).catch(reject);
+    function stopAndWait(): Promise<void> {
+      stop.resolve();
+      return ended;
+    }
+  });
 }
 
 function aboutOf(options: ConsoleOptions, { schema }: Target, services: readonly string[]): About {

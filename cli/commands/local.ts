@@ -5,10 +5,11 @@ import * as v from 'valibot';
 import type { LocalOptions } from '../../local/run.ts';
 import { UsageError } from '../../shared/core/errors.ts';
 import { fromText, readInput, whole } from '../../shared/core/input.ts';
+import { serveConsole } from './console.ts';
 
 const LOCALSTACK = 'http://127.0.0.1:4566';
 
-type Flags = Omit<LocalOptions, 'localstack'> & { readonly localstack?: string | true };
+type Flags = Omit<LocalOptions, 'localstack' | 'serveConsole'> & { readonly localstack?: string | true };
 
 /** `relaybox local`: runs a synthesised CDK app on this machine. */
 export function addLocal(program: Command): void {
@@ -36,6 +37,10 @@ export function addLocal(program: Command): void {
     )
     .option('--no-watch', 'do not rebuild or reload when files change')
     .option('--port <port>', 'the HTTP port (default: 3000, or a free port if 3000 is in use)')
+    .option(
+      '--inspect <function>',
+      'let a debugger attach to this function on 127.0.0.1:9229, and lift its timeout',
+    )
     .option('--verbose', 'also show sweeps, wakes, raw log lines and full stack traces')
     .option('--json', 'print the addresses as one line of JSON, and send all other output to standard error')
     .addHelpText(
@@ -56,7 +61,7 @@ async function local(options: Flags): Promise<never> {
   const app =
     options.app ?? (existsSync(new URL('../../examples/orders', import.meta.url)) ? undefined : 'cdk.out');
   const { runLocal } = await import('../../local/run.ts');
-  await runLocal({ ...options, app, port, localstack, synthFirst: options.app === undefined });
+  await runLocal({ ...options, app, port, localstack, serveConsole, synthFirst: options.app === undefined });
   // An interrupted start may still be waiting on a socket.
   process.exit(0);
 }

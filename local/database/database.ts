@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { errorText } from '../../shared/core/error-text.ts';
 import { UsageError } from '../../shared/core/errors.ts';
+import { defined } from '../../shared/core/input.ts';
+import type { TableNames } from '../../shared/core/tables.ts';
 import type { DriverRow } from '../../shared/core/values.ts';
 import { scriptsAt } from '../../shared/migrations/read/files.ts';
 import { dialectOf } from '../../shared/testing/database.ts';
@@ -28,6 +30,15 @@ export interface Service {
   readonly schema: string | undefined;
   readonly outboxTable?: string | undefined;
   readonly inboxTable?: string | undefined;
+}
+
+export function tablesOf(service: Service | undefined): TableNames {
+  const { schema, outboxTable, inboxTable } = service ?? {};
+  return defined({ schema, outboxTable, inboxTable });
+}
+
+export function isSqlServer(url: string): boolean {
+  return /^\s*(?:sqlserver|mssql)\b/i.test(url);
 }
 
 /**

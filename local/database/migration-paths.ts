@@ -55,7 +55,7 @@ export function pathsFor(
     .filter((path) => !applied.some(({ folder }) => isIn(folder, path)));
 }
 
-function isIn(folder: string, path: string): boolean {
+export function isIn(folder: string, path: string): boolean {
   if (!existsSync(folder) || !existsSync(path)) return false;
   return join(realpathSync(path), sep).startsWith(join(realpathSync(folder), sep));
 }

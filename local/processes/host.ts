@@ -13,6 +13,8 @@ export interface HostOptions {
   /** A line that a function wrote to its output. */
   readonly onLog?: (functionName: string, line: string) => void;
   readonly onInvocation?: (report: InvocationReport) => void;
+  /** Runs after a failed event, before its process is free for the next. */
+  readonly afterFailure?: (functionName: string) => Promise<void>;
 }
 
 /** Runs functions as Lambda does: real processes that are kept warm, time out, run out of memory, and are replaced. */
@@ -38,6 +40,15 @@ export class FunctionHost {
     return await this.#get(name).invoke(event);
   }
 
+  has(name: string): boolean {
+    return this.#functions.has(name) || this.#aliases.has(name);
+  }
+
+  /** Later events run this code. Those that run now finish on the old code. */
+  replaceCode({ name, entry, asset }: FunctionSpec): void {
+    this.#get(name).replaceCode({ entry, asset });
+  }
+
   /** The function's live processes, busy ones first. */
   pids(name: string): readonly number[] {
     return this.#get(name)
@@ -57,8 +68,9 @@ export class FunctionHost {
     return found !== undefined;
   }
 
-  /** True while any function runs an event. */
-  isBusy(): boolean {
+  /** True while this function, or any, runs an event. */
+  isBusy(name?: string): boolean {
+    if (name !== undefined) return this.#get(name).isBusy();
     return [...this.#functions.values()].some((hosted) => hosted.isBusy());
   }
 
@@ -84,7 +96,7 @@ export class FunctionHost {
 
 /** One function's processes. */
 class HostedFunction {
-  readonly #spec: FunctionSpec;
+  #spec: FunctionSpec;
   readonly #options: HostOptions;
   readonly #idle: FunctionProcess[] = [];
   readonly #busy = new Set<FunctionProcess>();
@@ -103,6 +115,14 @@ class HostedFunction {
     await Promise.all(all.map((one) => one.ready));
   }
 
+  replaceCode(code: Pick<FunctionSpec, 'entry' | 'asset'>): void {
+    this.#spec = { ...this.#spec, ...code };
+    for (const sandbox of this.#idle.splice(0)) {
+      this.#busy.add(sandbox);
+      this.#giveBack(sandbox);
+    }
+  }
+
   async invoke(event: unknown): Promise<unknown> {
     const sandbox = await this.#take();
     const began = performance.now();
@@ -119,6 +139,7 @@ class HostedFunction {
       return result;
     } catch (error) {
       report({ error: error as InvocationFailed });
+      await this.#options.afterFailure?.(this.#spec.name);
       throw error;
     } finally {
       this.#giveBack(sandbox);
@@ -158,10 +179,16 @@ class HostedFunction {
   }
 
   #giveBack(sandbox: FunctionProcess): void {
+    // An outdated process counts as busy until it has gone, because the next one may need its inspector's port.
+    if (sandbox.alive && sandbox.spec !== this.#spec) {
+      void sandbox.stop(0).then(() => this.#giveBack(sandbox));
+      return;
+    }
     this.#busy.delete(sandbox);
     if (!this.#stopped) {
       // Replace a dead process now, so the next event gets a warm start.
-      this.#idle.push(sandbox.alive ? sandbox : this.#start());
+      const isSpare = sandbox.spec !== this.#spec && this.living().some(({ spec }) => spec === this.#spec);
+      if (!isSpare) this.#idle.push(sandbox.alive ? sandbox : this.#start());
     } else if (sandbox.alive) {
       void sandbox.stop();
     }

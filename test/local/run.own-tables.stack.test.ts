@@ -40,7 +40,7 @@ async function start(folder: string, ...args: string[]) {
   return { ...running, order, stop, rows: (sql: string) => query('postgres', url, sql) };
 }
 
-test("the start guide's app gets its tables with no flag, and a repaired file at a reload", async () => {
+test("the start guide's app gets its tables with no flag, survives a bad file, and gets the repaired file at a reload", async () => {
   const folder = startProject();
   await synth(folder);
   const { order, rows, says, stop } = await start(folder);
@@ -48,13 +48,16 @@ test("the start guide's app gets its tables with no flag, and a repaired file at
   await expect.poll(() => rows('SELECT order_id FROM invoices')).toEqual([{ order_id: '123' }]);
 
   writeFileSync(`${folder}/migrations/002_number.sql`, 'ALTER TABLE invoices ADD number no_such_type');
+  await says(/002_number.sql changed. To apply/);
   await synth(folder);
-  await says(/The reload failed, so no function is running/);
+  await says(/002_number.sql failed at line 1.*The reload failed, so the previous version runs/s);
+  await order('124');
+  await expect.poll(() => rows('TABLE invoices')).toHaveLength(2);
 
   writeFileSync(`${folder}/migrations/002_number.sql`, 'ALTER TABLE invoices ADD number serial');
   await synth(folder);
   await says(/Reloaded/);
-  expect(await rows('SELECT number FROM invoices')).toEqual([{ number: 1 }]);
+  expect(await rows('SELECT number FROM invoices')).toEqual([{ number: 1 }, { number: 2 }]);
   await stop();
 });
 

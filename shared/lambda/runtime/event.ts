@@ -25,7 +25,7 @@ export function isSweep(event: unknown): boolean {
   const isUnknown = (name: string) => name !== 'sweep' && !DATA_FIELDS.includes(name);
   if (!isScheduled(event) && Object.keys(asObject(event) ?? {}).some(isUnknown))
     warnOnce(
-      'An event with unknown fields counts as a sweep, and its content is ignored. Send messages through an SQS queue.',
+      'An event with unknown fields counts as a sweep, and its content is ignored. Send messages through an SQS queue, or with inbox.add. In relaybox local, invoke the message type instead of the function.',
     );
   return true;
 }

@@ -28,7 +28,7 @@ async function warningsOf(modules: string[], more: Partial<FunctionProperties> =
     Timeout: 900,
     ...more,
   };
-  const stack = { name: 'Shop', assets: new Map([['a', join(project, 'asset')]]) };
+  const stack = { name: 'Shop', notes: [], assets: new Map([['a', join(project, 'asset')]]) };
   const spec = functionSpec({ type: '', name: 'Api', properties, metadata: {}, stack }, project);
   const lines: string[] = [];
   const running = new FunctionProcess(spec as FunctionSpec, 'one', (line) => lines.push(line));

@@ -1,0 +1,53 @@
+import { globSync, readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { appOf, laptop } from '../support/laptop.ts';
+
+const api = (version: number) => `import words from './words.json';
+  export const handler = async () => ({ version: ${version}, words, stage: process.env.STAGE, pid: process.pid, mode: MODE });`;
+const stack = (stage: string) =>
+  appOf(`const define = { MODE: '"defined"', UNUSED: '"hunter2"' };
+    fn(new cdk.NestedStack(stack, 'Nested'), 'Api', 'api.ts', { define }, { STAGE: '${stage}' }); fn(stack, 'Other', 'other.ts')`);
+
+test('a save runs before the synth ends, in its own function alone, and a restart refuses no request', async () => {
+  const other =
+    "export const handler = async ({ fail }) => { if (fail) throw new Error('outer', { cause: new Error('inner') }); return process.pid; };";
+  const app = await laptop({
+    'app.mjs': stack('one'),
+    'api.ts': api(1),
+    'words.json': '"a"',
+    'other.ts': other,
+  });
+  const pid = await app.invoke('Other');
+  const deployed = globSync([`${app.cwd}/cdk.out/*.template.json`, `${app.cwd}/cdk.out/asset.*/*`]);
+  for (const text of [app.cwd, 'hunter2'])
+    expect(deployed.filter((file) => readFileSync(file).includes(text))).toEqual([]);
+
+  app.save('hold', '');
+  app.save('api.ts', api(2));
+  await expect.poll(app.isHeld).toBe(true);
+  expect(await app.invoke('Api')).toMatchObject({ version: 2, mode: 'defined' });
+  // The synth has bundled the older text.
+  app.save('words.json', '"b"');
+  await app.says(/The saved code runs in Api /);
+  const saved = await app.invoke('Api');
+  app.release();
+  await app.says(/Reloaded\./);
+  expect(await app.invoke('Api')).toEqual({ ...saved, words: 'b' });
+  expect(await app.invoke('Other')).toBe(pid);
+
+  app.save('app.mjs', stack('two'));
+  for (let stage = ''; stage !== 'two'; ) {
+    const answer = await app.invoke('Api');
+    expect(answer).toMatchObject({ version: 2, words: 'b' });
+    stage = answer.stage;
+  }
+
+  await app.invoke('Other', '{"fail":true}');
+  await app.says(/outer.*other\.ts:1.*Caused by: Error: inner/s);
+  app.save('app.mjs', "console.log('api.ts(1,1): error TS2551'); process.exit(1)");
+  await app.says(/error TS2551.*The synth failed/s);
+  app.save('api.ts', '\nexport const = 1');
+  await app.says(/api\.ts:2:14: Expected identifier.*\nThe previous code keeps running in Api/);
+  expect(await app.invoke('Api')).toMatchObject({ version: 2 });
+  await app.stop();
+});
