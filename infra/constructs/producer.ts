@@ -36,6 +36,24 @@ export function warnOfQualifiedFunction(fn: lambda.IFunction, behind: lambda.Fun
   );
 }
 
+const grantedBy = new WeakMap<lambda.IFunction, IConstruct>();
+
+/** Records whose settings a handler or a consumer has. */
+export function noteOwner(fn: lambda.IFunction, relaybox: IConstruct): void {
+  grantedBy.set(fn, relaybox);
+}
+
+/** A function has one set of variables, so it can produce for only one construct. */
+export function warnOfSecondGrant(fn: lambda.Function, relaybox: IConstruct): void {
+  const earlier = grantedBy.get(fn) ?? relaybox;
+  grantedBy.set(fn, relaybox);
+  if (earlier === relaybox) return;
+  Annotations.of(fn).addWarningV2(
+    'relaybox:second-grant',
+    `${fn.node.path} has the settings of ${earlier.node.path}, and \`grantProduce\` of ${relaybox.node.path} replaces them. \`withTransaction\` will use only the database of ${relaybox.node.path}. Use a function for each, or see docs/recipes/busy-tenants.md.`,
+  );
+}
+
 /** The compiler refuses one as an `IFunction`, but not in JavaScript or after a cast. Older CDKs lack its class. */
 export function isWebFunction(fn: lambda.IFunction): boolean {
   return 'webFunctionArn' in fn;

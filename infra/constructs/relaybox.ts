@@ -30,12 +30,14 @@ import { Migration } from './migration.ts';
 import { Network } from './network.ts';
 import { type OwnMigrationProps, OwnMigrations } from './own-migrations.ts';
 import {
+  noteOwner,
   type ProduceOptions,
   type Producer,
   unqualified,
   warnOfImportedFunction,
   warnOfMissingRole,
   warnOfQualifiedFunction,
+  warnOfSecondGrant,
   warnOfTriggerCycle,
 } from './producer.ts';
 import { Relay } from './relay.ts';
@@ -135,6 +137,7 @@ export class Relaybox extends Construct {
     const handler = this.createHandler(id, props);
     warnOfTextFlags(handler, props);
     this.#connectToOutbox(handler.function);
+    noteOwner(handler.function, this);
     this.handlers.push(handler);
     this.monitoring?.addFunction({ name: `Handler ${id}`, function: handler.function, showsAsDelay: true });
     return handler;
@@ -148,6 +151,7 @@ export class Relaybox extends Construct {
     configure(consumer.function, this.#addingVariables());
     this.#grantAdding(consumer.function);
     this.migration.before(consumer.function);
+    noteOwner(consumer.function, this);
     this.consumers.push(consumer);
     this.monitoring?.addConsumer({ ...consumer, name: `Consumer ${id}` });
     return consumer;
@@ -166,6 +170,7 @@ export class Relaybox extends Construct {
     // Handlers, consumers and migrations can produce already, and must keep their own login.
     if ([...this.handlers, ...this.consumers].some((each) => each.function === fn)) return;
     if (this.#ownMigrations.has(fn)) return;
+    if (fn instanceof lambda.Function) warnOfSecondGrant(fn, this);
     const behind = unqualified(fn);
     if (fn instanceof lambda.Function) configure(fn, this.environmentOfProducers);
     else if (behind) warnOfQualifiedFunction(fn, behind);
