@@ -60,3 +60,18 @@ export function secondsForRetries({ queue }: ConsumerPart): number {
   if (seconds === undefined || Token.isUnresolved(seconds)) return 0;
   return Math.min(2 * seconds + 90, LONGEST_RETRIES_SECONDS);
 }
+
+/**
+ * Whether the queue's alarms soon show a reader that crashes. A standard queue leaves a message out of its age from the third
+ * receive on. So with a short visibility timeout, only the dead letters show it.
+ */
+export function showsCrashes({ queue, deadLetterQueue }: ConsumerPart, lateSeconds: number): boolean {
+  if (queue.fifo) return true;
+  const resource = queue.node.defaultChild;
+  if (!(resource instanceof CfnQueue)) return false;
+  const { visibilityTimeout: seconds = 30, redrivePolicy } = resource;
+  const receives: number = (deadLetterQueue && redrivePolicy?.maxReceiveCount) ?? Number.POSITIVE_INFINITY;
+  if ([seconds, receives, lateSeconds].some((value) => Token.isUnresolved(value))) return false;
+  // SQS samples the age once a minute.
+  return 2 * seconds >= lateSeconds + 60 || receives * seconds <= LONGEST_RETRIES_SECONDS;
+}

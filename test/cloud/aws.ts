@@ -104,6 +104,12 @@ export class Aws {
     return await receiveRecords(this.#sqs, { url, arn: '' }, 1, duringStep());
   }
 
+  async deadLetterQueueOf(QueueUrl: string): Promise<string> {
+    const command = new GetQueueAttributesCommand({ QueueUrl, AttributeNames: ['RedrivePolicy'] });
+    const { Attributes } = await this.#sqs.send(command, { abortSignal: duringStep() });
+    return await this.queueUrl(JSON.parse(Attributes?.RedrivePolicy ?? '').deadLetterTargetArn.split(':').at(-1));
+  }
+
   async queueUrl(QueueName: string): Promise<string> {
     const command = new GetQueueUrlCommand({ QueueName });
     const { QueueUrl = '' } = await this.#sqs.send(command, { abortSignal: duringStep() });

@@ -73,6 +73,8 @@ export function scenario(trial: Trial): Step[] {
     step('nothing else notifies', () => causes.nothingElse(), NEEDS_METRICS),
     step('discard both', () => causes.discard()),
     step('each cause sends an OK', () => causes.bothEnd(), NEEDS_METRICS),
+    step('a record lies in a dead-letter queue', () => causes.addDeadLetter()),
+    step('a notification reports that dead letter', () => causes.deadLetterNotifies(), NEEDS_METRICS),
 
     step(
       'deploy a stack with a FIFO topic, a bus and two inboxes',

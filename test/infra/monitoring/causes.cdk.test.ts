@@ -121,6 +121,25 @@ describe('the option', () => {
         expect((Metrics[0].Period ?? 0) * EvaluationPeriods).toBeLessThanOrEqual(3 * 3_600);
   });
 
+  it.each([
+    [120, 100, true],
+    [120, 5, false],
+    [180, 100, false],
+  ])(
+    "watches the errors of a queue's reader if it hides a crash: %i s, %i receives",
+    (seconds, maxReceiveCount, watched) => {
+      const { stack, monitoring } = notifying();
+      const dead = new Queue(stack, 'MailsDead');
+      const queue = new Queue(stack, 'Mails', {
+        visibilityTimeout: Duration.seconds(seconds),
+        deadLetterQueue: { queue: dead, maxReceiveCount },
+      });
+      const reader = LambdaFunction.fromFunctionName(stack, 'Mail', 'mail');
+      monitoring.addConsumer({ name: 'Mail', function: reader, queue, deadLetterQueue: dead });
+      expect(namesIn(stack).includes('FunctionErrorsMail')).toBe(watched);
+    },
+  );
+
   it("puts the alarms of another stack's consumer into that stack, so that neither depends on the other in a circle", () => {
     const { stack, monitoring } = notifying();
     const other = new Stack(stack.node.root, 'Other');
@@ -128,7 +147,7 @@ describe('the option', () => {
     monitoring.addConsumer({
       name: 'Ledger',
       function: new LambdaFunction(other, 'Ledger', { runtime: Runtime.NODEJS_24_X, handler: 'a.b', code }),
-      queue: new Queue(other, 'Entries'),
+      queue: new Queue(other, 'Entries', { fifo: true }),
       deadLetterQueue: new Queue(other, 'Dead'),
     });
     expect(namesIn(other)).toEqual([

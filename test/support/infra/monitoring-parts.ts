@@ -48,7 +48,7 @@ export function monitored(change: (parts: MonitoringProps) => Partial<Monitoring
       code: Code.fromInline('exports.handler = () => undefined;'),
       timeout: Duration.seconds(seconds),
     });
-  const queue = (id: string): Queue => new Queue(stack, id);
+  const queue = (id: string): Queue => new Queue(stack, id, { visibilityTimeout: Duration.minutes(3) });
   const all: MonitoringProps = {
     service: 'orders-service',
     alarmTopic: new Topic(stack, 'Topic'),

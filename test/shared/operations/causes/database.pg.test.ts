@@ -30,8 +30,26 @@ it('an outage is a cause of its own beside a Failed message, which does not end 
   expect([pager.on.length, pager.plain('DatabaseCause'), pager.plain('DatabaseOutage')]).toEqual([2, 1, 2]);
 
   proxy.heal();
-  expect(await pager.cycles(2)).toEqual([]);
+  expect(await pager.cycles(12)).toEqual([]);
   expect([pager.on, pager.plain('DatabaseCause')]).toMatchObject([[{ alarm: 'FailureCause' }], 0]);
+});
+
+it('a database that comes and goes is one cause, and a failover ends at once', async () => {
+  const proxy = await tcpProxy(db.url);
+  onTestFinished(proxy.close);
+  const pager = new Pager(proxy.url);
+  const outage = async (down: number, up: number) => {
+    proxy.down();
+    const told = await pager.cycles(down);
+    proxy.heal();
+    return [told.length + (await pager.cycles(up)).length, pager.plain('DatabaseCause')];
+  };
+  expect((await outage(2, 6))[1]).toBe(0);
+  expect([await outage(3, 8), await outage(1, 8), await outage(3, 11)]).toEqual([
+    [1, 1],
+    [0, 1],
+    [0, 0],
+  ]);
 });
 
 it('a database that only answers reads is noticed without any traffic', async () => {

@@ -20,7 +20,7 @@ function play(cycles: string) {
 }
 
 it('an outage keeps its words while its errors alternate, or become vague', () => {
-  expect(play('DLDLUUU.').on).toBe('D D D D D D D .');
+  expect(play('DLDLUUU.').on).toBe('D D D D D D D D');
 });
 
 it('a better explanation takes over before the first has notified', () => {
@@ -28,7 +28,7 @@ it('a better explanation takes over before the first has notified', () => {
 });
 
 it('a notified explanation stays on beside the next, so that it sends no OK during the outage', () => {
-  expect(play('DDDLL.').on).toBe('D D D D DL .');
+  expect(play('DDDLL.').on).toBe('D D D D DL D');
 });
 
 it('a failover hides only its own minutes from other alarms, and an outage also its aftermath', () => {
