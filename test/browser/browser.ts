@@ -61,6 +61,13 @@ export const see = (page: Page, text: string | RegExp) => page.getByText(text).f
 export const button = (within: Page | Locator, name: string) =>
   within.getByRole('button', { name, exact: true });
 
+export const link = (page: Page, name: string) => page.getByRole('link', { name, exact: true });
+
+export async function lookUp(page: Page, text: string): Promise<void> {
+  await page.getByRole('searchbox').fill(text);
+  await page.keyboard.press('Enter');
+}
+
 /** Reaches an element with the Tab key alone. */
 export async function tabTo(target: Locator): Promise<void> {
   await target.waitFor();
@@ -88,4 +95,15 @@ export async function inspect(page: Page, name?: string, fullPage = true): Promi
     "[...document.querySelectorAll('html, .card, dialog')].filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.textContent.slice(0, 40))",
   );
   expect.soft(overflowing).toEqual([]);
+}
+
+/** Inspects the view on a laptop and on a phone, in both themes. */
+export async function inspectEveryLook(page: Page): Promise<void> {
+  for (const width of [1280, 375]) {
+    await page.setViewportSize({ width, height: 812 });
+    for (const colorScheme of ['light', 'dark'] as const) {
+      await page.emulateMedia({ colorScheme });
+      await inspect(page);
+    }
+  }
 }

@@ -54,6 +54,7 @@ it('finds a message by the short id in its list, and says which workers it canno
   const search = page.getByLabel('Find a message by id');
   await search.fill((await page.locator('.pick code').textContent()) ?? '');
   await search.press('Enter');
+  await page.getByRole('link', { name: 'Follow', exact: true }).click();
   await see(page, id);
 });
 

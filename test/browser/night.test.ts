@@ -23,14 +23,14 @@ it.each(['light', 'dark'] as const)('every view is accessible in the %s theme', 
   await page.goto(running.url.href);
   await see(page, 'problems need your attention');
   await see(page, 'for the same reason: PaymentError: The provider answered 503');
-  await inspect(page, named('overview'));
+  await inspect(page);
   expect(await page.locator('.findings li').last().textContent()).toContain('paused by grace');
   await page.getByRole('link', { name: 'Failed', exact: true }).click();
   await see(page, '100,000 Failed messages');
   await inspect(page, named('failed'));
   await page.getByRole('link', { name: 'answered 503' }).click();
   await see(page, '50+ messages');
-  await inspect(page, named('messages'), false);
+  await inspect(page);
   await page.getByRole('row').getByRole('link').first().click();
   await button(page, 'Show payload').click();
   await see(page, '"customerId": 9007199254740993');

@@ -36,6 +36,8 @@ it('follows an order from its correlation id to the Failed inbox row, and looks 
   await page.goto(running.url.href);
   await page.getByRole('searchbox').fill(correlation_id);
   await page.keyboard.press('Enter');
+  await page.getByRole('link', { name: 'Trace this text' }).click();
+  await see(page, 'Held up');
   await see(page, '<img src=x> 402');
   expect(await page.locator('.way tbody tr').count()).toBe(5);
   expect(await page.locator('main :is(b, img)').count()).toBe(0);

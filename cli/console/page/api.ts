@@ -1,5 +1,5 @@
 import { createContext, type VNode } from 'preact';
-import { useContext, useEffect, useState } from 'preact/hooks';
+import { useContext, useEffect, useRef, useState } from 'preact/hooks';
 import type { Responses } from '../../../shared/operations/operate.ts';
 import type { Request } from '../../target.ts';
 import type { About } from '../server.ts';
@@ -31,6 +31,9 @@ for (const event of ['pointerdown', 'keydown', 'wheel']) {
   );
 }
 
+/** The maintain function is too old for the request. */
+class NotOffered extends Error {}
+
 /** Sends the same request as the command line. */
 export async function ask<Name extends Command>(
   request: Request<Name>,
@@ -48,6 +51,7 @@ export async function ask<Name extends Command>(
     throw new Error('The console has stopped. Run "relaybox console" again and open the new link.');
   if (response.status === 413) throw new Error('The request is too large.');
   const body = await response.json();
+  if (response.status === 501) throw new NotOffered(body.error.message);
   if (!response.ok) throw new Error(body.error.message);
   return body;
 }
@@ -56,17 +60,25 @@ export interface Answer<Data> {
   /** After an error, this is the last answer that arrived. */
   readonly data?: Data;
   readonly error?: string;
+  /** The error says that the maintain function is too old for the request. */
+  readonly notOffered?: boolean;
 }
 
-/** Loads a request, and reloads it every `everyMs` while the tab is visible. A null request loads nothing. */
+/**
+ * Loads a request, and reloads it every `everyMs` while the tab is visible. A null request loads nothing.
+ * @param isHeld skips a reload if it returns true
+ */
 export function useAsk<Name extends Command>(
   request: Request<Name> | null,
   everyMs?: number,
+  isHeld?: () => boolean,
 ): Answer<Responses[Name]> {
   const { version } = useApp();
   // After a change, an old list would offer actions on messages that are gone. Only polled views keep their data.
   const key = JSON.stringify([request, everyMs ? null : version]);
   const [state, setState] = useState<Answer<Responses[Name]> & { key?: string }>({});
+  const held = useRef(isHeld);
+  held.current = isHeld;
   useEffect(() => {
     let current = true;
     let loading = false;
@@ -77,12 +89,12 @@ export function useAsk<Name extends Command>(
         const data = await ask(request, poll);
         if (current) setState({ key, data });
       } catch (error) {
-        if (current)
-          setState((last) => ({ ...(last.key === key && last), key, error: (error as Error).message }));
+        const failure = { error: (error as Error).message, notOffered: error instanceof NotOffered };
+        if (current) setState((last) => ({ ...(last.key === key && last), key, ...failure }));
       }
       loading = false;
     };
-    const poll = () => everyMs && load(true);
+    const poll = () => everyMs && !held.current?.() && load(true);
     const timer = everyMs && setInterval(poll, everyMs);
     addEventListener('visibilitychange', poll);
     void load(false);

@@ -5,11 +5,13 @@ import { AppContext } from './api.ts';
 import { Check } from './check.tsx';
 import { Failed } from './failed.tsx';
 import { Message } from './message.tsx';
-import { Messages } from './messages.tsx';
+import { Messages } from './messages/messages.tsx';
 import { Overview } from './overview.tsx';
-import { Badge, capital, submitted } from './parts.tsx';
+import { Badge, capital } from './parts.tsx';
 import { href, useRoute } from './route.ts';
+import { SearchBox } from './search-box.tsx';
 import { Trace } from './trace.tsx';
+import { Traffic } from './traffic/traffic.tsx';
 
 const views = new Map([
   ['check', Check],
@@ -17,6 +19,7 @@ const views = new Map([
   ['messages', Messages],
   ['message', Message],
   ['trace', Trace],
+  ['traffic', Traffic],
 ]);
 
 function Console({ about }: { about: About }) {
@@ -38,10 +41,12 @@ function Console({ about }: { about: About }) {
     announce(text);
     refresh();
   };
+  // A closer look at traffic replaces the chart or the link that had the focus.
+  const charted = view === 'traffic' && [params.since, params.messageType, params.destination].join();
   useEffect(() => {
     document.title = `${capital(view)} · Relaybox`;
     announce('');
-  }, [view, params.id, params.after]);
+  }, [view, params.id, params.after, params.search, charted]);
   const View = views.get(view) ?? Overview;
   return (
     <AppContext.Provider value={{ about, version, open, close }}>
@@ -51,7 +56,7 @@ function Console({ about }: { about: About }) {
           Relaybox
         </span>
         <nav aria-label="Views">
-          {(['overview', 'failed', 'messages'] as const).map((name) => (
+          {(['overview', 'traffic', 'failed', 'messages'] as const).map((name) => (
             <a href={href(name)} aria-current={name.startsWith(view) ? 'page' : undefined}>
               {capital(name)}
             </a>
@@ -62,15 +67,7 @@ function Console({ about }: { about: About }) {
           <span>{about.place}</span>
         </span>
         {about.readOnly && <Badge of="paused">Read-only</Badge>}
-        <form onSubmit={(event) => location.assign(href('trace', { id: submitted(event)['id']?.trim() }))}>
-          <input
-            name="id"
-            type="search"
-            required
-            placeholder="Message or correlation id"
-            aria-label="Find a message by id or correlation id"
-          />
-        </form>
+        <SearchBox />
         <button type="button" onClick={refresh}>
           Refresh
         </button>

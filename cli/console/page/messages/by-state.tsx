@@ -1,69 +1,24 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import type { FilterName } from '../../../shared/operations/requests/filters.ts';
-import { isScoped } from '../../../shared/operations/requests/scope.ts';
-import {
-  type ListedMessage,
-  type ListResponse,
-  type ListState,
-  timedStates,
-} from '../../../shared/operations/responses/index.ts';
-import { amount, laneLabel, oneLine, plural, shortId } from '../../../shared/operations/wording/format.ts';
-import { plannedWait } from '../../../shared/operations/wording/waits.ts';
-import { useAsk } from './api.ts';
-import { DecideDialog } from './decide.tsx';
-import { Filters } from './filters.tsx';
-import { Act, Badge, Card, capital, Heading, Loaded, Pattern, Table, Time } from './parts.tsx';
-import { filterOf, href, type Params } from './route.ts';
+import type { FilterName } from '../../../../shared/operations/requests/filters.ts';
+import { isScoped } from '../../../../shared/operations/requests/scope.ts';
+import type { ListedMessage, ListResponse } from '../../../../shared/operations/responses/index.ts';
+import { amount, oneLine, plural } from '../../../../shared/operations/wording/format.ts';
+import { useAsk } from '../api.ts';
+import { DecideDialog } from '../decide.tsx';
+import { Act, Card, capital, Loaded, Pattern, Table, Time } from '../parts.tsx';
+import { filterOf, href, type Params } from '../route.ts';
+import { MessageLink, Reason, StateBadge } from './rows.tsx';
 
-const STATES: readonly ListState[] = [
-  'pending',
-  'due',
-  'waiting',
-  'retrying',
-  'scheduled',
-  'parked',
-  'leased',
-  'failed',
-  'discarded',
-  'processed',
-];
-
-export function Messages(props: { params: Params }) {
-  const params = { box: 'inbox', state: 'pending', order: 'newest', ...props.params };
+/** One page of one box's messages in one state, with the actions on them. */
+export function ByState({ params }: { params: Params }) {
   const { state, order, after } = params;
   const answer = useAsk({ command: 'list', ...filterOf(params), state, order, after, limit: 50 });
-  const to = (name: 'state' | 'order', value: string) => {
-    const next = { ...params, [name]: value, after: '' };
-    return href(
-      'messages',
-      next.order === 'due' && !timedStates.includes(next.state ?? '') ? { ...next, order: '' } : next,
-    );
-  };
-  const tabs = (name: 'state' | 'order', values: readonly string[], suffix = '') => (
-    <nav class="tabs" aria-label={capital(name)}>
-      {values.map((value) => (
-        <a href={to(name, value)} aria-current={value === params[name]}>
-          {capital(value) + suffix}
-        </a>
-      ))}
-    </nav>
-  );
-  return (
-    <>
-      <Heading title="Messages" note={<Pattern text={scope(params)} />} />
-      <div class="heading">
-        {tabs('state', STATES)}
-        {tabs('order', ['newest', 'oldest', ...(timedStates.includes(state ?? '') ? ['due'] : [])], ' first')}
-      </div>
-      <Filters view="messages" params={params} />
-      <Loaded answer={answer}>{(page) => <Page {...page} params={params} />}</Loaded>
-    </>
-  );
+  return <Loaded answer={answer}>{(page) => <Page {...page} params={params} />}</Loaded>;
 }
 
 /** The filters in words. */
-function scope(params: Params): string {
+export function scope(params: Params): string {
   const timeRange = 'within the selected time range';
   const words: Record<FilterName, string | undefined> = {
     destination: params.destination,
@@ -116,39 +71,26 @@ function Page({ messages, next, params }: ListResponse & { params: Params }) {
     </>
   );
   const columns: Record<string, (message: ListedMessage) => ComponentChildren> = {
-    Message: ({ id, lane, messageType }) => (
+    Message: (message) => (
       <div class="pick">
         {open && (
           <input
             type="checkbox"
-            aria-label={`Select ${id}`}
-            checked={ticked[id] === true}
-            onChange={() => setTicked({ ...ticked, [id]: !ticked[id] })}
+            aria-label={`Select ${message.id}`}
+            checked={ticked[message.id] === true}
+            onChange={() => setTicked({ ...ticked, [message.id]: !ticked[message.id] })}
           />
         )}
-        <a href={href('message', { id })}>
-          {oneLine(lane.box === 'outbox' ? `${messageType} → ${lane.destination}` : laneLabel(lane), 80)}
-          <code class="muted">{shortId(id)}</code>
-        </a>
+        <MessageLink {...message} />
       </div>
     ),
-    State: ({ place, blocksKey }) => <Badge of={place}>{blocksKey ? 'Blocks its key' : undefined}</Badge>,
+    State: StateBadge,
     Key: ({ partitionKey }) => oneLine(partitionKey ?? '–', 40),
     [messages[0]?.endedAt ? 'Ended' : 'Created']: ({ endedAt, createdAt }) => (
       <Time at={endedAt ?? createdAt} />
     ),
     Failures: ({ retryCount }) => amount(retryCount),
-    Reason: (message) => (
-      <>
-        {oneLine(plannedWait(message) ?? message.lastError ?? '–', 160)}
-        {message.place === 'waiting' && message.nextAttemptAt && (
-          <small class="muted">
-            {' '}
-            · due <Time at={message.nextAttemptAt} relative />
-          </small>
-        )}
-      </>
-    ),
+    Reason,
   };
   return (
     <Card title={plural({ count: messages.length, more: next !== null }, 'message')} actions={actions}>

@@ -1,0 +1,80 @@
+import type { Box, LaneStatus } from '../../../shared/operations/responses/index.ts';
+import { amount, duration } from '../../../shared/operations/wording/format.ts';
+import { PauseDialog, ResumeDialog } from './dialogs.tsx';
+import { LaneState, nameOf } from './lane-state.tsx';
+import { Act, Card, capital, Table, useFirst } from './parts.tsx';
+import { href } from './route.ts';
+import { type Forecast, type History, isIn, trendOf } from './traffic/history.ts';
+import { Spark } from './traffic/spark.tsx';
+
+interface LanesProps {
+  readonly box: Box;
+  readonly lanes: readonly LaneStatus[];
+  readonly history: History | undefined;
+  readonly forecasts: readonly Forecast[];
+}
+
+/** The overview's table of one box. */
+export function Lanes({ box, lanes, history, forecasts }: LanesProps) {
+  const charted = history !== undefined && history.current.lanes.length > 0;
+  const [shown, toggle] = useFirst(lanes, lanes.filter(({ known }) => known).length + 5);
+  const figure =
+    (state: 'due' | 'waiting' | 'parked' | 'failed') =>
+    ({ lane, [state]: count }: LaneStatus) => {
+      if (count.count === 0) return <span class="muted">{amount(count)}</span>;
+      const to = state === 'failed' ? href('failed', lane) : href('messages', { ...lane, state });
+      return (
+        <a class={state} href={to} aria-label={`${amount(count)} ${state} in ${nameOf(lane)}`}>
+          {amount(count)}
+        </a>
+      );
+    };
+  const columns = {
+    [box === 'outbox' ? 'Destination' : 'Message type']: ({ lane }: LaneStatus) => (
+      <a href={href('messages', lane)}>{nameOf(lane)}</a>
+    ),
+    State: (status: LaneStatus) => (
+      <>
+        <LaneState {...status} />
+        {status.due.count + status.parked.count > 0 && (
+          <small class="forecast">{forecasts.find(({ lane }) => isIn(lane, status.lane))?.text}</small>
+        )}
+      </>
+    ),
+    ...(charted && {
+      'Last 24 hours': ({ lane }: LaneStatus) => (
+        <a href={href('traffic', lane)} title={`Traffic of ${nameOf(lane)}`}>
+          <Spark figure="processed" {...trendOf(history, lane)} />
+        </a>
+      ),
+    }),
+    Due: figure('due'),
+    Oldest: ({ oldestDueSeconds }: LaneStatus) => duration(oldestDueSeconds),
+    Waiting: figure('waiting'),
+    Parked: figure('parked'),
+    Failed: figure('failed'),
+    Action: ({ lane, pause }: LaneStatus) => {
+      const [verb, Dialog] = pause ? (['Resume', ResumeDialog] as const) : (['Pause', PauseDialog] as const);
+      return (
+        <Act dialog={<Dialog lane={lane} />} aria-label={`${verb} ${nameOf(lane)}`}>
+          {verb}
+        </Act>
+      );
+    },
+  };
+  const other = box === 'outbox' && <Act dialog={<PauseDialog />}>Pause by name</Act>;
+  return (
+    <Card title={capital(box)} actions={[toggle, other]}>
+      {lanes.length > 0 ? (
+        <Table
+          kind={charted ? 'lanes charted' : 'lanes'}
+          items={shown}
+          keyOf={({ lane }) => JSON.stringify(lane)}
+          columns={columns}
+        />
+      ) : (
+        <p class="empty">Nothing is pending or Failed.</p>
+      )}
+    </Card>
+  );
+}

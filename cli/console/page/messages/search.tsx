@@ -1,0 +1,86 @@
+import type { FindResponse } from '../../../../shared/operations/responses/index.ts';
+import { amount, oneLine, plural } from '../../../../shared/operations/wording/format.ts';
+import { Filters } from '../filters.tsx';
+import { Alert, Card, Heading, Time } from '../parts.tsx';
+import { href, laneIn, type Params } from '../route.ts';
+import { MixedRows } from './rows.tsx';
+import { useSearch } from './use-search.ts';
+
+const DAY_MS = 86_400_000;
+
+export function Search({ text, params }: { text: string; params: Params }) {
+  const { search, since, until } = params;
+  const request = { command: 'find', containing: text, ...laneIn(params), since, until } as const;
+  const { messages, page, running, error, stop, goOn } = useSearch(request, search);
+  const complete = page?.next === null;
+  const title = running
+    ? `Searching… ${amount(messages.length)} so far`
+    : plural({ count: messages.length, more: !complete }, 'message');
+  const toggle = (
+    <button type="button" onClick={running ? stop : goOn}>
+      {running ? 'Stop' : 'Search further'}
+    </button>
+  );
+  return (
+    <>
+      <Heading
+        title={`Messages that contain “${oneLine(text, 80)}”`}
+        note="In payloads, headers, errors, keys and ids. The search is logged, but its text is not."
+      >
+        <a class="button" href={href('messages')}>
+          End the search
+        </a>
+      </Heading>
+      <Filters view="messages" params={params} offer="period" />
+      <Alert text={error} />
+      {page?.warnings?.map((warning) => (
+        <p class="muted">{warning}</p>
+      ))}
+      {(page || !error) && (
+        <Card title={title} actions={complete ? <LongerPeriod {...page} params={params} /> : toggle}>
+          <Reach page={page} running={running} />
+          {messages.length > 0 && <MixedRows messages={messages} />}
+          {messages.length === 0 && complete && (
+            <p class="empty">No message of this period contains the text.</p>
+          )}
+        </Card>
+      )}
+      <div class="heading">
+        <p class="muted">
+          Is it a message id or a correlation id? A trace sends the text to the database, which may log it.
+        </p>
+        <a class="button" href={href('trace', { search })}>
+          Trace this text
+        </a>
+      </div>
+    </>
+  );
+}
+
+function Reach({ page, running }: { page: FindResponse | undefined; running: boolean }) {
+  return (
+    <p class={running ? 'note loading' : 'note'} aria-live="polite">
+      {page?.searchedTo ? (
+        <>
+          Searched the unfinished and Failed messages, and the finished ones back to{' '}
+          <Time at={page.searchedTo} />.
+        </>
+      ) : (
+        'The search begins with the unfinished and Failed messages, and then goes back in time.'
+      )}{' '}
+      {running ? 'A lane or a shorter period makes it quicker.' : 'The archive is not searched.'}
+    </p>
+  );
+}
+
+function LongerPeriod({ searchedTo, params }: FindResponse & { params: Params }) {
+  const sinceMs = (days: number): number => Date.now() - days * DAY_MS;
+  const days = [7, 30].find((each) => sinceMs(each - 1) < Date.parse(searchedTo ?? ''));
+  if (days === undefined) return null;
+  const since = new Date(sinceMs(days)).toISOString();
+  return (
+    <a class="button" href={href('messages', { ...params, since, until: '' })}>
+      Search the last {days} days
+    </a>
+  );
+}

@@ -1,0 +1,40 @@
+import { pastedUuid } from '../../../shared/core/pasted.ts';
+import { submitted } from './parts.tsx';
+import { href, type Params } from './route.ts';
+
+const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
+
+/** A text may name a person. So it stays in this tab's memory, and the address holds only a random key for it. */
+const texts = new Map<string, string>();
+
+/** The text that the address stands for. A reload forgets it. */
+export function searchedText({ search = '' }: Params): string | undefined {
+  return texts.get(search);
+}
+
+/** Traces only a UUID, because a traced text reaches the database. */
+function lookUp(event: Event): void {
+  const text = submitted(event)['text']?.trim();
+  if (!text) return;
+  const search = crypto.randomUUID().slice(0, 8);
+  texts.set(search, text);
+  const id = pastedUuid(text);
+  location.assign(UUID.test(id) ? href('trace', { id, search }) : href('messages', { search }));
+}
+
+export function SearchBox() {
+  return (
+    <form onSubmit={lookUp}>
+      <input
+        name="text"
+        type="search"
+        required
+        maxLength={300}
+        autocomplete="off"
+        spellcheck={false}
+        placeholder="Find an order, address or id"
+        aria-label="Find a message by id or by any text"
+      />
+    </form>
+  );
+}

@@ -1,0 +1,29 @@
+import type { Answer } from '../api.ts';
+import { Loaded } from '../parts.tsx';
+import { Throughput } from './charts.tsx';
+import { type History, notesOf, trendOf } from './history.ts';
+
+/** The overview's charts: one for each box that has had traffic. */
+export function Glance({ answer }: { answer: Answer<History> }) {
+  if (answer.notOffered) return null;
+  return <Loaded answer={answer}>{(history) => <Boxes {...history} />}</Loaded>;
+}
+
+function Boxes(history: History) {
+  const { current } = history;
+  const boxes = (['outbox', 'inbox'] as const).filter((box) =>
+    current.lanes.some(({ lane }) => lane.box === box),
+  );
+  if (boxes.length === 0) return null;
+  const notes = notesOf(current);
+  return (
+    <>
+      <div class="charts">
+        {boxes.map((box) => (
+          <Throughput key={box} {...trendOf(history, { box })} />
+        ))}
+      </div>
+      {notes && <p class="muted">{notes}</p>}
+    </>
+  );
+}
