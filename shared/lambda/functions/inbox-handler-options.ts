@@ -111,13 +111,13 @@ const policyRules = {
   keepQueryValues: flag,
   largeIntegers: common.largeIntegers,
   serializeKeys: flag,
-};
+} satisfies Record<keyof TypePolicy<unknown>, unknown>;
 const functionRules = {
   ...policyRules,
   messages: catalogue,
   consumer: common.consumer,
   parallelism: common.parallelism,
-};
+} satisfies Record<Exclude<keyof InboxFunctionOptions, 'settings'>, unknown>;
 const typeRules = (messages: Catalogue | undefined) => ({
   ...policyRules,
   ...payloadRules(messages),
