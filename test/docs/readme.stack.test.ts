@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { App, aws_ec2 as ec2, aws_rds as rds, Stack, aws_sns as sns } from 'aws-cdk-lib';
 import { expect, test } from 'vitest';
 import { synthWarnings } from '../../local/assembly/warnings.ts';
@@ -10,7 +10,7 @@ import { local } from '../support/local.ts';
 async function synthesise(folder: string): Promise<string> {
   const code = readFileSync(`${folder}/4.ts`, 'utf8')
     .replace('\n\n', '\nexport function write({ cluster, alarmTopic }) {\n')
-    .replaceAll(/'([\w-]+\.ts)'/g, `'${folder}/$1'`);
+    .replaceAll(/'([\w-]+\.ts|migrations)'/g, `'${folder}/$1'`);
   writeFileSync(`${folder}/stack.ts`, `${code}}`);
   const { write } = await import(`${folder}/stack.ts`);
   const app = new App();
@@ -26,17 +26,15 @@ async function synthesise(folder: string): Promise<string> {
 
 test("the README's blocks synthesise without a warning, and turn an order into an invoice", async () => {
   const folder = extract('../../README');
+  mkdirSync(`${folder}/migrations`);
+  writeFileSync(
+    `${folder}/migrations/1.sql`,
+    'CREATE TABLE orders (id text); CREATE TABLE invoices (order_id text)',
+  );
   const app = await synthesise(folder);
   expect(synthWarnings(app)).toEqual([]);
 
-  writeFileSync(
-    `${folder}/tables.sql`,
-    'CREATE TABLE orders (id text); CREATE TABLE invoices (order_id text)',
-  );
-  const run = local(
-    ['--app', app, '--migrations', 'tables.sql', '--port', '0', '--no-watch', '--json'],
-    folder,
-  );
+  const run = local(['--app', app, '--port', '0', '--no-watch', '--json'], folder);
   const { http, databases } = JSON.parse((await run.says(/^\{"http".*\}$/m))[0]);
   const response = await fetch(`${http}/invoke/PlaceOrder`, { method: 'POST', body: '{"orderId":"A1"}' });
   expect(response.status).toBe(200);
