@@ -16,17 +16,25 @@ export function addTraffic(program: Cli): void {
   program
     .command('traffic')
     .description("Shows each lane's throughput, failures, backlog and times. Name a lane to see each step.")
-    .examples('--since 7d', '--type payment.requested --since 3h', '--since 0s')
+    .examples('--since 7d', '--type payment.requested --since 3h', '--since now')
     .withLane()
     .option('--outbox', 'only the outbox')
     .option('--inbox', 'only the inbox')
-    .option('--since <time>', 'the start (ISO 8601, or a duration like 2h; default: a day ago)', time)
+    .option(
+      '--since <time>',
+      'the start (ISO 8601, a duration like 2h, or now; default: a day ago)',
+      timeOrNow,
+    )
     .option(
       '--until <time>',
       'the end; the future shows what will be due (default: now, or a day after a start that is not past)',
-      time,
+      timeOrNow,
     )
     .onTarget(traffic);
+}
+
+function timeOrNow(text: string): string | number {
+  return text === 'now' ? 0 : time(text);
 }
 
 async function traffic(target: Target, options: TrafficOptions): Promise<Report> {
@@ -54,7 +62,8 @@ async function overview(answer: TrafficResponse, ask: Ask): Promise<string[]> {
   const hasPast =
     answer.recorded !== null && Date.parse(answer.now) - Date.parse(answer.since) > answer.stepSeconds * 1000;
   const before = hasPast ? await ask(earlier(answer)) : undefined;
-  const text = answer.lanes.length > 0 ? lanesText(answer, before) : 'No messages were seen in this period.';
+  const text =
+    answer.lanes.length > 0 ? lanesText(answer, before) : 'No messages were counted in this period.';
   return [text, ...(before ? silentLines(answer, before) : [])];
 }
 

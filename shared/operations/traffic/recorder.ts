@@ -22,6 +22,8 @@ export interface RecorderOptions {
 
 /** The time for the page that is under way at the deadline. */
 const OVERTIME_MS = 2000;
+/** A write is repeated if another cycle has moved the bookmark just before it. */
+const MOST_TRIES = 10;
 const FORGET_ROWS = 5000;
 const MOST_DEPLOYMENTS = 100;
 const RELEASE_LENGTH = 200;
@@ -74,7 +76,7 @@ export class TrafficRecorder {
 
   async #announce(now: number): Promise<void> {
     const { deployment } = this.#options;
-    while (this.#unannounced !== undefined) {
+    for (let tries = 0; tries < MOST_TRIES && this.#unannounced !== undefined; tries++) {
       const name = this.#unannounced;
       const { bookmark, save } = await openBookmark(this.#store.traffic, now);
       const last = bookmark.releases.find((release) => release.deployment === deployment);
@@ -94,7 +96,7 @@ export class TrafficRecorder {
   }
 
   async #add(entries: readonly Entry[], now: number): Promise<void> {
-    for (;;) {
+    for (let tries = 0; tries < MOST_TRIES; tries++) {
       const { save } = await openBookmark(this.#store.traffic, now);
       if (await save({}, entries)) return;
     }
