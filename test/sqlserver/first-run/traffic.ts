@@ -14,6 +14,8 @@ export const exactTraffic: Check = {
   otherwise:
     'If a count is too high, check that `moveBookmark` returns no row to the cycle that lost. If a cycle waits, find the read in traffic-messages.ts that lacks READPAST.',
   async run(lab) {
+    const [table] = await lab.rows('SELECT OBJECT_ID(@p1) AS [id]', [names.traffic]);
+    if (!lab.note('The id of the table', table?.['id'])) return false;
     const { operations } = sqlServerOperations({ source: lab.database, leases: lab.outbox });
     const { now: start } = await operations.traffic.access();
     const { save } = await openBookmark(operations.traffic, start);
