@@ -22,6 +22,6 @@ it.each(makeProgram().commands.map((command) => command.name()))(
 
 it('has a command for each thing an operator does', () => {
   const names =
-    'status pause resume list failed find show trace requeue discard replay erase purge doctor health console migrate grants local';
+    'status pause resume list failed find show trace traffic requeue discard replay erase purge doctor health console migrate grants local';
   expect(makeProgram().commands.map((command) => command.name())).toEqual(names.split(' '));
 });

@@ -25,9 +25,16 @@ function record(operations: Operations): Promise<void> {
 async function costsWith(size: number) {
   const ended = { state: '2', processed_at_utc: "now() - (1 + n % 20) * interval '1 minute'" };
   const filler = postgresAdmin.connect({ url }, {}, {});
-  await filler.run(`TRUNCATE outbox_messages, inbox_messages, relaybox_traffic; ${rows('outbox', size, ended)} ${rows('inbox', size, ended)}`).finally(filler.end);
+  await filler
+    .run(
+      `TRUNCATE outbox_messages, inbox_messages, relaybox_traffic; ${rows('outbox', size, ended)} ${rows('inbox', size, ended)}`,
+    )
+    .finally(filler.end);
   await costOf(record);
-  return { chart: await costOf((operations) => operate(operations, { command: 'traffic' })), cycle: await costOf(record) };
+  return {
+    chart: await costOf((operations) => operate(operations, { command: 'traffic' })),
+    cycle: await costOf(record),
+  };
 }
 
 it('a chart and a cycle cost no more with ten times the counted messages', async () => {
