@@ -16,7 +16,6 @@ import {
   headFrom,
   headOf,
   KEYS,
-  keyIdentity,
   keyIn,
   keyValues,
   lockKeys,
@@ -173,8 +172,14 @@ const markMany = statement({
 WITH ${many(names, $.ids, $.tokens, $.runMs)}${result(`pg_catalog.cardinality(${$.ids}::uuid[])`, false)}`,
 });
 
-/** Finds the key `k` of each head `h`. ANY leaves the planner only one lookup per head, for the same reason as `isKey`. */
-const keyOfHead = keyIdentity.map((column) => `k.${column}::text = ANY (ARRAY[h.${column}])`).join(' AND ');
+/**
+ * Finds the key `k` of each head `h` by its `ctid`, which our lock keeps stable. That takes one lookup per head, where a join
+ * could read every key, as `isKey` says. So could `= ANY` on each column: before PostgreSQL 17, a plan may then search the
+ * index by its first column alone.
+ */
+function keyOfHead(names: Names): string {
+  return `k.ctid = (SELECT l.ctid FROM ${names.keys} AS l WHERE ${sameKey('l', 'h')} LIMIT 1)`;
+}
 
 const markManyAndAdvance = statement({
   parameters: ['ids', 'rowTokens', ...KEYS, 'runMs'],
@@ -185,5 +190,5 @@ WITH ${many(names, $.ids, $.rowTokens, $.runMs, 'i.sequence, i.xmin AS written_b
   SELECT g.*, (SELECT k.head_sequence FROM ${names.keys} AS k WHERE ${sameKey('k', 'g')} LIMIT 1) AS head_sequence,
     ${isHeld(names, sameKey('k', 'g'), ifLocked)} AS held
   FROM ${givenKeys($)}
-), ${advanceKeys(names, HELD_KEYS, headFrom(names, 'f', 'f.head_sequence', `i.id <> ALL (${$.ids}::uuid[])`), keyOfHead, FIRST_DONE)}${result(`pg_catalog.cardinality(${$.ids}::uuid[])`, true)}`,
+), ${advanceKeys(names, HELD_KEYS, headFrom(names, 'f', 'f.head_sequence', `i.id <> ALL (${$.ids}::uuid[])`), keyOfHead(names), FIRST_DONE)}${result(`pg_catalog.cardinality(${$.ids}::uuid[])`, true)}`,
 });
