@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { freePort } from '../../shared/testing/postgres.ts';
+import { installFromConda } from '../support/conda.ts';
 import { until } from '../support/until.ts';
-import { installRabbitMq } from './install.ts';
 import { type Program, startProgram } from './program.ts';
 
 export type Broker = Awaited<ReturnType<typeof createBroker>>;
@@ -15,7 +15,7 @@ const ON_LOOPBACK = '-start_epmd false -kernel inet_dist_use_interface {127,0,0,
 
 /** A RabbitMQ with these virtual hosts. It, its port mapper and its distribution port take free ports on loopback. */
 export async function createBroker(vhosts: readonly string[]) {
-  const prefix = installRabbitMq();
+  const prefix = installFromConda('rabbitmq-server', '4.2.5');
   const folder = mkdtempSync(join(tmpdir(), 'relaybox-rabbitmq-'));
   const [port, mapperPort, distributionPort] = await Promise.all([freePort(), freePort(), freePort()]);
   const password = randomUUID();

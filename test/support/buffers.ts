@@ -2,8 +2,8 @@ import pg from 'pg';
 import { afterAll } from 'vitest';
 import { postgresNames } from '../../shared/engines/postgres/names.ts';
 import { migrate } from '../../shared/engines/postgres/schema/migrate.ts';
-import { startPostgres } from '../../shared/testing/postgres.ts';
 import { neighbours } from './neighbours.ts';
+import { startTestServer } from './test-server.ts';
 import { until } from './until.ts';
 
 export interface CountingServer {
@@ -19,10 +19,7 @@ export interface CountingServer {
  */
 export async function countingServer(): Promise<CountingServer> {
   // A vacuum cannot mark a page as visible to all until the commits on it have been flushed.
-  const server = await startPostgres({
-    durable: false,
-    settings: ['autovacuum=off', 'synchronous_commit=on'],
-  });
+  const server = await startTestServer(['autovacuum=off', 'synchronous_commit=on']);
   const admin = new pg.Pool({ connectionString: server.url }).on('error', () => undefined);
   afterAll(() => admin.end().finally(() => server.stop()));
   await admin.query(neighbours);

@@ -1,9 +1,9 @@
 import type { TestProject } from 'vitest/node';
 import { postgresNames } from '../../shared/engines/postgres/names.ts';
 import { migrate } from '../../shared/engines/postgres/schema/migrate.ts';
-import { startPostgres } from '../../shared/testing/postgres.ts';
 import { neighbours } from './neighbours.ts';
 import { asAdmin, createDatabaseOn } from './server.ts';
+import { startTestServer } from './test-server.ts';
 
 declare module 'vitest' {
   export interface ProvidedContext {
@@ -22,9 +22,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
   // Variables such as PGSSLMODE are for the developer's other databases, and the tests' own clients would obey them.
   if (!given)
     for (const name of Object.keys(process.env)) if (/^PG[A-Z]/.test(name)) delete process.env[name];
-  const server = given
-    ? { url: given, stop: async () => undefined }
-    : await startPostgres({ durable: false });
+  const server = given ? { url: given, stop: async () => undefined } : await startTestServer();
   try {
     const livedIn = await createDatabaseOn(server.url);
     await asAdmin(livedIn.url, (admin) => admin.query(neighbours));
