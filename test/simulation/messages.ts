@@ -17,6 +17,8 @@ export interface Sending {
   readonly followUp?: FollowUp;
   readonly delayed?: boolean;
   readonly ending?: 'commits' | 'commits late' | 'rolls back';
+  /** The transaction stays open for this long, before its ending. */
+  readonly openSeconds?: number;
 }
 
 export function newMessages(world: World, sending: Sending): Message[] {

@@ -24,6 +24,7 @@ export async function send(world: World, deployment: Deployment, sending: Sendin
     tx,
     messages.map((message) => ({ ...forOutbox(message), ...delay })),
   );
+  if (sending.openSeconds) await clock.sleep(sending.openSeconds * 1000);
   if (ending !== 'commits') await clock.sleep(clock.between(0, 3_000));
   world.log(`${ending} ${messages[0]?.name} to ${messages.at(-1)?.name}`);
   if (ending === 'rolls back') return await tx.rollback();

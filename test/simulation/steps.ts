@@ -56,6 +56,11 @@ export const STEPS = {
     },
     run: (fields, world, deployment) => send(world, deployment, fields),
   }),
+  'send from a long writer': kind({
+    weight: 1,
+    fields: { to, type, keys, ending, openSeconds: oneOf(20, 200, 900) },
+    run: (fields, world, deployment) => send(world, deployment, fields),
+  }),
   'send to a hot key': kind({
     weight: 1,
     fields: { to, type },

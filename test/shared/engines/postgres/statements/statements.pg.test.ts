@@ -24,7 +24,10 @@ test('statements.sql shows what is sent', async () => {
 });
 
 test('no statement of the source is missing from it', () => {
-  const files = globSync([`${ENGINE}/{outbox,inbox,operations}/*.ts`, `${ENGINE}/{producer,checkpoints}.ts`]);
+  const files = globSync([
+    `${ENGINE}/{outbox,inbox,operations}/*.ts`,
+    `${ENGINE}/{producer,checkpoints,horizon}.ts`,
+  ]);
   const missing = files.flatMap((file) => {
     const code = readFileSync(file, 'utf8').replace(/^\s*(?:\/\/|\/?\*).*/gm, '');
     // From a clause's keyword to the first thing that is filled in or escaped.
