@@ -62,6 +62,16 @@ describe('a delay', () => {
     expect(await claim()).toMatchObject([{ externalMessageId: job.id, attempt: 1 }]);
   });
 
+  it('keeps its instant in both boxes if the application has replaced the JSON of dates', async () => {
+    const sendAt = new Date(Date.now() + DAY * 1000);
+    using toJson = vi.spyOn(Date.prototype, 'toJSON').mockReturnValue('2001-01-01 00:00:00');
+    await add({ ...atOnce, sendAt });
+    await db.add([{ destination: 'mail', messageType: 'remind', payload: 1, sendAt }]);
+    toJson.mockRestore();
+    const rows = [...(await db.rows('inbox')), ...(await db.rows('outbox'))];
+    expect(rows.map((row) => new Date(row.next_attempt_at_utc as string))).toEqual([sendAt, sendAt]);
+  });
+
   it('can last ten years', async () => {
     await add({ ...job, delaySeconds: 3_650 * DAY });
     const [row] = await db.rows('inbox');
