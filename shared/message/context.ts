@@ -12,7 +12,11 @@ export interface MessageContext {
   readonly correlationId?: string | undefined;
   /** An operator has replayed the message. New messages don't inherit this. */
   readonly replayed?: boolean;
+  /** The inbox messages that the handler was given. */
+  readonly handling?: readonly InboxIdentity[] | undefined;
 }
+
+type InboxIdentity = Readonly<Record<'consumer' | 'source' | 'externalMessageId', string>>;
 
 /** The inherited headers and their limits. The last two are the sizes that W3C requires everyone to pass on. */
 const INHERITED = { traceparent: 64, tracestate: 512, baggage: 8_192 };
@@ -25,8 +29,8 @@ const starts = new WeakMap<MessageContext, AsyncResource>();
 
 /** Runs a handler so that `outbox.add` knows which message caused the new ones. */
 export function withMessageContext<Result>(context: MessageContext, work: () => Result): Result {
-  const { headers, correlationId, replayed = false } = context;
-  const own = { headers, correlationId, replayed };
+  const { headers, correlationId, replayed = false, handling } = context;
+  const own = { headers, correlationId, replayed, handling };
   return storage.run(own, () => {
     starts.set(own, new AsyncResource('RelayboxHandler'));
     return work();
@@ -74,6 +78,15 @@ export function commonContext(
 /** True inside the handler of a message that an operator has replayed. */
 export function isReplay(): boolean {
   return storage.getStore()?.replayed === true;
+}
+
+/** True inside the handler of this inbox message. */
+export function isBeingHandled({ consumer, source, externalMessageId }: InboxIdentity): boolean {
+  const handling = storage.getStore()?.handling ?? [];
+  return handling.some(
+    (own) =>
+      own.externalMessageId === externalMessageId && own.source === source && own.consumer === consumer,
+  );
 }
 
 /** What a new message inherits. Oversized or unsendable values are left out, or a sender could make every `add` fail. */

@@ -1,5 +1,6 @@
 import { silent, type Telemetry } from '../../core/telemetry.ts';
 import { warnOnce } from '../../core/warn.ts';
+import { isBeingHandled } from '../../message/context.ts';
 import { UNHANDLED_LANE } from '../../message/envelope/names.ts';
 import { type Note, Notes } from '../../message/notes.ts';
 import type { NewInboxRow } from '../store/store.ts';
@@ -9,6 +10,9 @@ export type AddedRow = Pick<
   NewInboxRow,
   'consumer' | 'source' | 'externalMessageId' | 'messageType' | 'failedReason'
 >;
+
+const OWN_ID =
+  'inbox.add: A handler added a job with the id of the message that it is handling. The job was skipped as a duplicate, and will never run. Give each run its own id, for example with its date.';
 
 const warnWith = (fix: string) => (text: string) =>
   warnOnce(`inbox.add: ${text}. ${fix}. To log each id, give the inbox a telemetry option.`);
@@ -46,6 +50,7 @@ export class AddReport {
 
   skipped(row: AddedRow, differs: boolean): void {
     this.#note(differs ? 'DuplicatesThatDiffer' : 'Duplicates', row);
+    if (isBeingHandled(row)) warnOnce(OWN_ID);
   }
 
   #note(note: Note, row: AddedRow): void {
