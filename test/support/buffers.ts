@@ -33,8 +33,18 @@ async function buffersOf(admin: pg.Pool): Promise<number> {
     () => admin.query("SELECT FROM pg_stat_activity WHERE application_name LIKE 'relaybox%'"),
     ({ rowCount }) => rowCount === 0,
   );
+  await reportsHaveArrived(admin);
   const counts = await admin.query(
     'SELECT sum(heap_blks_hit + heap_blks_read + idx_blks_hit + idx_blks_read) AS buffers FROM pg_statio_user_tables',
   );
   return Number(counts.rows[0].buffers);
+}
+
+/** PostgreSQL 14 queues the reports for a separate process. A reset takes the same way, so it arrives after them. */
+async function reportsHaveArrived(admin: pg.Pool): Promise<void> {
+  const lastReset = async () =>
+    (await admin.query('SELECT stats_reset::text FROM pg_stat_archiver')).rows[0].stats_reset;
+  const before = await lastReset();
+  await admin.query("SELECT pg_stat_reset_shared('archiver')");
+  await until(lastReset, (time) => time !== before);
 }
