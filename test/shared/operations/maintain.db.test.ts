@@ -1,7 +1,10 @@
-import { afterAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { randomBytes } from 'node:crypto';
+import { afterAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Deadline } from '../../../shared/core/deadline.ts';
 import type { MetricName, Telemetry } from '../../../shared/core/telemetry.ts';
 import { type MaintainReport, maintain } from '../../../shared/operations/maintain.ts';
+import { PURGE_BATCH_BYTES, type Purges } from '../../../shared/operations/port/port.ts';
+import { stopClock } from '../../support/clock.ts';
 import { engine } from '../../support/engine/engine.ts';
 import { failedColumns, operatingOn } from '../../support/engine/operations.ts';
 import { daysAgo, secondsFromNow } from '../../support/engine/values.ts';
@@ -85,6 +88,41 @@ describe('retention', () => {
     expect((await db.rows('outbox', {}, { columns: ['id'] }))[0]?.id).toBe(locked);
   });
 
+  it.each(['outbox', 'inbox'] as const)(
+    'ends a batch of the %s by its bytes, and goes on with the next',
+    async (box) => {
+      // Random, so that it cannot be compressed.
+      const payload = JSON.stringify(randomBytes(700_000).toString('base64'));
+      for (let n = 0; n < 40; n++) await db.insert(box, { payload, state: 2, processed_at_utc: daysAgo(31) });
+      const { removed } = await db.operations.purges.remove(box, 30, 100);
+      expect((removed - 1) * payload.length).toBeLessThan(PURGE_BATCH_BYTES);
+      expect(await cycle(LONG_MS)).toMatchObject({ removed: { [box]: 40 - removed }, more: false });
+    },
+  );
+
+  it('removes a row that is larger than a whole batch', async () => {
+    const payload = JSON.stringify(randomBytes(PURGE_BATCH_BYTES).toString('base64'));
+    await row({ payload, state: 2, processed_at_utc: daysAgo(8) });
+    expect((await cycle(LONG_MS)).removed.outbox).toBe(1);
+  });
+
+  it('gives a table that is behind the time that the others have left', async () => {
+    for (let n = 0; n < 20; n++) await row({ state: 2, processed_at_utc: daysAgo(8) });
+    const skip = stopClock();
+    const { purges } = db.operations;
+    const remove: Purges['remove'] = async (...request) => {
+      const batch = await purges.remove(...request);
+      skip(batch.removed * 1000);
+      return batch;
+    };
+    const operations = { ...db.operations, purges: { ...purges, batchRows: 1, remove } };
+    const report = await maintain(
+      { ...db.maintenance, operations, retentionTurns: ['outbox', 'inbox', 'receipts'] },
+      { deadline: Deadline.in(12_000), telemetry: counting().telemetry },
+    );
+    expect(report).toMatchObject({ removed: { outbox: 12 }, more: true });
+  });
+
   it('by hand: counts in a dry run, removes up to the limit, and says that there is more', async () => {
     for (let n = 0; n < 5; n++) await row({ state: 2, processed_at_utc: daysAgo(2) });
     const purge = { command: 'purge', from: 'outbox', olderThanDays: 1 } as const;
@@ -113,6 +151,15 @@ describe('figures', () => {
     expect(counted.of('UnavailableLanes', 'orders')).toBe(0);
     expect(counted.of('UnhandledTypes', 'relaybox.unhandled')).toBe(1);
     expect(counted.of('UnhandledTypes', 'claimed')).toBe(0);
+  });
+
+  it('waits for no open job that has added to a key, and neither does an operator', async () => {
+    await db.inbox.ingest([inboxRow({ partitionKey: 'k' })]);
+    const job = await db.inbox.begin({ idleMs: LONG_MS, lockMs: LONG_MS, statementMs: LONG_MS });
+    onTestFinished(() => job.rollback());
+    await db.inbox.add(job, [inboxRow({ partitionKey: 'k' }), inboxRow({ partitionKey: 'new' })], {});
+    expect((await cycle(LONG_MS)).repairedKeys).toBe(0);
+    expect((await ask({ command: 'list', box: 'inbox', state: 'pending' })).messages).toHaveLength(1);
   });
 
   it('counts leases that ran out, of relays and of handlers', async () => {
