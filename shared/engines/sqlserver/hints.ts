@@ -10,7 +10,7 @@ export const looking = 'WITH (READPAST, READCOMMITTEDLOCK, ROWLOCK)';
 /** Sees every committed row, at any isolation level of the caller. Reads row versions if they are on, and waits otherwise. */
 export const committed = 'WITH (READCOMMITTED, ROWLOCK)';
 
-/** Neither waits nor skips, and may see uncommitted rows. Use it only for a hint that is checked again. */
+/** Neither waits nor skips, and may see uncommitted rows. Use it only for a report, or for a hint that is checked again. */
 export const dirty = 'WITH (READUNCOMMITTED)';
 
 /** Locks a claim's candidates, and skips rows that another session has locked. */

@@ -2,9 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { migrationSql } from '../../../../../shared/engines/sqlserver/schema/migration-sql.ts';
 import { inboxStatements } from '../../../../support/sqlserver-inbox-statements.ts';
 import { names, outboxStatements } from '../../../../support/sqlserver-statements.ts';
+import { allStatements } from '../columns/recorded.ts';
 import { procedures } from '../columns/schema.ts';
 import { actorsOf, table } from './actors.ts';
-import { findings } from './rules.ts';
+import { findings, waitsForJobs } from './rules.ts';
 
 // To add a statement, call its method in statements.ts or inbox-statements.ts, run this file with `--update`, and read
 // the change in locks.txt. `actors.ts` gives it a role by its name.
@@ -17,6 +18,11 @@ const sent = [...(await outboxStatements()), ...(await inboxStatements()), ...ca
 const migrations = migrationSql(names);
 const actors = actorsOf(sent, { names, migrations });
 
+/** `find`, `erase` and `replay` are not among these, because they must not pass over a row. */
+const REPORTS = /^(?:status|health|doctor|failed|groups|list|show|trace|traffic|orphans|keys|cycle)/;
+const reports = (await allStatements([])).filter(({ by }) => REPORTS.test(by));
+const waitsOf = (batches: typeof reports) => actorsOf(batches, { names, migrations }).flatMap(waitsForJobs);
+
 describe('the locks of the statements on SQL Server', () => {
   it('are those in the table', async () => {
     await expect(table(actors)).toMatchFileSnapshot('./locks.txt');
@@ -25,9 +31,20 @@ describe('the locks of the statements on SQL Server', () => {
   it('form no cycle, make no claim wait for a stranger, and hide no row that order depends on', () => {
     expect(findings(actors)).toEqual([]);
   });
+
+  it('make no report wait for an open job', () => {
+    expect(waitsOf(reports)).toEqual([]);
+  });
 });
 
 describe('the locking model finds', () => {
+  it.each(['status', 'doctor', 'list', 'show', 'keys'])('a read of keys without a hint in %s', (name) => {
+    const seeded = reports
+      .filter(({ by }) => by === name)
+      .map((one) => ({ ...one, text: one.text.replaceAll(' WITH (READUNCOMMITTED)', '') }));
+    expect(waitsOf(seeded)).toContain(`wait: ${name} waits at keys.pk for an open job`);
+  });
+
   it.each([
     [
       'keys locked in any order',

@@ -90,9 +90,10 @@ export function locksOf(text: string, inTransaction: boolean, schema: Schema): L
   });
 }
 
+/** A name in quotes is only looked up in the catalog. */
 function references(text: string, names: Names): Reference[] {
   const tables = Object.keys(rowKeys) as (keyof typeof rowKeys)[];
-  return [...text.matchAll(/(\[[^\]]*\]\.\[[^\]]*\])(?: AS (\w+))?( WITH \()?/g)].flatMap((match) => {
+  return [...text.matchAll(/(?<!')(\[[^\]]*\]\.\[[^\]]*\])(?: AS (\w+))?( WITH \()?/g)].flatMap((match) => {
     const [whole, name, alias = '', hinted] = match;
     const table = tables.find((one) => names[one] === name);
     if (table === undefined) return [];

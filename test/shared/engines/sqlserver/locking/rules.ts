@@ -103,6 +103,19 @@ function harmless(a: Moment, b: Moment): boolean {
   return locks.every((lock) => lock.rows === 'ascending') || locks.every((lock) => lock.own);
 }
 
+/**
+ * Rule 5. A report waits for no open job, which keeps the keys and the messages that it has added locked. `show` may wait for
+ * the message that it was asked for, and a repair for the rows that it changes.
+ */
+export function waitsForJobs({ name, locks }: Actor): string[] {
+  if (locks.some(keeps)) return [];
+  const meetsJob = (lock: Lock) =>
+    lock.table === 'keys' || (onMessages(lock) && wide(lock) && name !== 'show');
+  return locks
+    .filter((lock) => waits(lock) && meetsJob(lock))
+    .map((lock) => `wait: ${name} waits at ${place(lock)} for an open job`);
+}
+
 /** Checks every actor alone, and every pair, including each actor with a second copy of itself. */
 export function findings(actors: readonly Actor[]): string[] {
   const found = actors.flatMap((one, at) => [
