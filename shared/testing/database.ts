@@ -39,7 +39,7 @@ export async function createDatabase(
     const name = `relaybox_test_${randomBytes(8).toString('hex')}`;
     const admin = dialect.connect(server.url);
     cleanUps.push(admin.end);
-    await admin.query(`CREATE DATABASE ${name}`);
+    await admin.createDatabase(name);
     cleanUps.push(() => admin.query(dialect.dropSql(name)));
     const url = Object.assign(new URL(server.url), { pathname: name }).href;
     const { query, migrate, end } = dialect.connect(url);

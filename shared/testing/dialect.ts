@@ -16,6 +16,7 @@ export interface Dialect {
   >;
   connect(url: string): {
     query(text: string, values?: unknown[]): Promise<readonly DriverRow[]>;
+    createDatabase(name: string): Promise<unknown>;
     migrate(): Promise<unknown>;
     end(): Promise<void>;
   };
@@ -35,13 +36,15 @@ export const dialectFor = (tables: TableNames): Dialect => ({
   names: postgresNames(tables),
   connect(url) {
     const database = connect({ url }, { max: 2 });
+    // A plain client, because `database.query` hides the application's tables from the search path.
+    async function query(text: string, values?: unknown[]): Promise<readonly DriverRow[]> {
+      const client = await database.connect();
+      const results = await client.query(text, values).finally(() => client.release());
+      return [results].flat().at(-1)?.rows ?? [];
+    }
     return {
-      // A plain client, because `database.query` hides the application's tables from the search path.
-      async query(text, values) {
-        const client = await database.connect();
-        const results = await client.query(text, values).finally(() => client.release());
-        return [results].flat().at(-1)?.rows ?? [];
-      },
+      query,
+      createDatabase: (name) => query(`CREATE DATABASE ${name}`),
       migrate: () => migrate(database, postgresNames(tables)),
       end: () => database.end(),
     };

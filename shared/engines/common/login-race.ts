@@ -4,7 +4,7 @@ const ATTEMPTS = 40;
 const PAUSE_STEP_MS = 25;
 
 /**
- * Sets a login up again if another session changed the same rights at the same time. A lock would not be enough, because
+ * Sets a login or a database up again if another session got in its way. A lock would not be enough, because
  * earlier releases and the application's own migrations would not take it.
  */
 export async function retryLostRace<T>(
