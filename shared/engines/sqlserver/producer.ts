@@ -24,7 +24,7 @@ import { permissionDenied, sqlNumber } from './driver/connection-errors.ts';
 import { type RequestMaker, runRequest } from './driver/executor.ts';
 import { writing } from './hints.ts';
 import { keyBucket, type Names, sqlServerNames, type TableOptions } from './names.ts';
-import { hinted } from './plan-hints.ts';
+import { adviseOnProcedure, hinted } from './plan-hints.ts';
 import { idText, later, now } from './sql.ts';
 
 /** Error numbers that the statement raises. */
@@ -135,13 +135,14 @@ export async function callRoutine(
   parameters = '@p1',
 ): Promise<string[]> {
   try {
-    const { rows } = await hinted(executorOf(tx, method), names).query(
+    const { rows } = await executorOf(tx, method).query(
       `EXEC ${names.schema}.[${routines[method]}] ${parameters};`,
       [argument],
     );
     return rows.map((row) => String(Object.values(row)[0]));
   } catch (error) {
     if (sqlNumber(error) === NO_PROCEDURE || permissionDenied(error)) throw routineUnusable(method, error);
+    adviseOnProcedure(error);
     throw outsideTransaction(error) ? refusal(error, method) : error;
   }
 }

@@ -13,6 +13,7 @@ const GUARD = new RegExp(
 );
 const INDEX = new RegExp(String.raw`^ ON (${NAME}) \((.*?)\).*?(?:WHERE (.*?))?\s+WITH \(`, 's');
 const PROCEDURE = new RegExp(`CREATE OR ALTER PROCEDURE (${NAME})`);
+const SEEK_HINT = 'FORCESEEK';
 const KEY = /^ *(?:(\[\w+\]) .*)?PRIMARY KEY \w+(?: \((.*?)\))?( WITH \(.*?\))?/m;
 
 /** A drift, and the condition in T-SQL under which it is there. */
@@ -55,15 +56,29 @@ export function expectations(steps: readonly Step[]): Expectation[] {
 function procedures(steps: readonly Step[]): Expectation[] {
   const latest = new Map(steps.map(({ text }) => [PROCEDURE.exec(text)?.[1]?.replaceAll("''", "'"), text]));
   return [...latest].flatMap(([name, text]) =>
-    name === undefined
-      ? []
-      : {
-          when: `OBJECT_ID(${literal(name)}) IS NULL`,
-          object: name,
-          what: `The procedure ${name} is missing`,
-          repair: [text],
-        },
+    name === undefined ? [] : [lostProcedure(name, text), otherHints(name, text)],
   );
+}
+
+function lostProcedure(name: string, step: string): Expectation {
+  return {
+    when: `OBJECT_ID(${literal(name)}) IS NULL`,
+    object: name,
+    what: `The procedure ${name} is missing`,
+    repair: [step],
+  };
+}
+
+/** A procedure keeps the hints that it was installed with. A login without VIEW DEFINITION reads NULL, and finds no drift. */
+function otherHints(name: string, step: string): Expectation {
+  const wanted = step.includes(SEEK_HINT);
+  return {
+    when: `OBJECT_DEFINITION(OBJECT_ID(${literal(name)})) ${wanted ? 'NOT LIKE' : 'LIKE'} N'%${SEEK_HINT}%'`,
+    what: `The procedure ${name} was installed with ${wanted ? 'planHints "off"' : 'plan hints, but planHints is "off"'}`,
+    repair: [step],
+    severity: 'warning',
+    todo: 'Run "relaybox migrate" with --plan-hints set to the level that your functions use.',
+  };
 }
 
 function lostKey(table: string, body: string): Expectation[] {

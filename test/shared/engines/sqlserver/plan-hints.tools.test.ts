@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ConfigurationError } from '../../../../shared/core/errors.ts';
 import { connect } from '../../../../shared/engines/sqlserver/driver/connections.ts';
+import { sqlServerInbox } from '../../../../shared/engines/sqlserver/inbox/add.ts';
 import { sqlServerNames } from '../../../../shared/engines/sqlserver/names.ts';
 import { lowered } from '../../../../shared/engines/sqlserver/plan-hints.ts';
 import { sqlServerOutbox } from '../../../../shared/engines/sqlserver/producer.ts';
@@ -69,7 +70,7 @@ describe('planHints', () => {
 describe('a server that finds no plan', () => {
   async function start(): Promise<string> {
     const server = await tdsServer(({ includes }) =>
-      includes('FORCESEEK') ? { error: [8622, 266] } : undefined,
+      includes('FORCESEEK') || includes('.[relaybox_inbox_cancel] @') ? { error: [8622, 266] } : undefined,
     );
     onTestFinished(() => server.close());
     return `sqlserver://sa:secret@127.0.0.1:${server.port}/app`;
@@ -91,6 +92,14 @@ describe('a server that finds no plan', () => {
     const status = ['status', '--url', await start()];
     expect(await cli(status)).toMatchObject({ code: 1, stderr: expect.stringContaining('--plan-hints') });
     expect(await cli([...status, '--plan-hints', 'off'])).toMatchObject({ code: 0 });
+  });
+
+  it('makes inbox.cancel name the migration that drops the hints of its procedure', async () => {
+    const database = connect({ url: await start() });
+    const failing = sqlServerInbox()
+      .cancel(database, { source: 's', id: 'i' })
+      .finally(() => database.end());
+    await expect(failing).rejects.toThrow('relaybox migrate --plan-hints off');
   });
 
   it("gives no advice about the application's own hints", async () => {

@@ -25,6 +25,21 @@ test('a dropped procedure is made again by its own step', () => {
   });
 });
 
+test.each([
+  ['off', ") LIKE N'%FORCESEEK%'", false],
+  ['index', ") NOT LIKE N'%FORCESEEK%'", true],
+  ['strict', ") NOT LIKE N'%FORCESEEK%'", true],
+] as const)(
+  'planHints %s replaces each procedure that was installed with other hints',
+  (planHints, test, hinted) => {
+    const expected = expectations(migrationSteps(sqlServerNames({ planHints })));
+    const found = expected.filter(({ when }) => when.endsWith(test));
+    expect(found.map(({ repair }) => /FORCESEEK|LOOP JOIN/.test(String(repair)))).toEqual(
+      Array(PROCEDURES).fill(hinted),
+    );
+  },
+);
+
 test('a lost key is made again with its columns and options', () => {
   expect(about('[InboxReceipts] is missing its')?.repair).toEqual([
     'ALTER TABLE [dbo].[InboxReceipts] ADD PRIMARY KEY ([Digest]) WITH (IGNORE_DUP_KEY = ON);',
