@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import { afterAll } from 'vitest';
 import { postgresNames } from '../../shared/engines/postgres/names.ts';
@@ -6,11 +7,15 @@ import { neighbours } from './neighbours.ts';
 import { startTestServer } from './test-server.ts';
 import { until } from './until.ts';
 
+interface Session {
+  query(text: string): Promise<unknown>;
+}
+
 export interface CountingServer {
   readonly url: string;
   readonly admin: pg.Pool;
-  /** The pages of our tables and indexes that have been touched. End Relaybox's connections first. */
-  buffersSoFar(): Promise<number>;
+  /** The pages of our tables and indexes that have been touched. End Relaybox's connections first, or name those that stay. */
+  buffersSoFar(open?: readonly Session[]): Promise<number>;
 }
 
 /**
@@ -24,20 +29,34 @@ export async function countingServer(): Promise<CountingServer> {
   afterAll(() => admin.end().finally(() => server.stop()));
   await admin.query(neighbours);
   await migrate(admin, postgresNames());
-  return { url: server.url, admin, buffersSoFar: () => buffersOf(admin) };
+  return { url: server.url, admin, buffersSoFar: (open) => buffersOf(admin, open) };
 }
 
-async function buffersOf(admin: pg.Pool): Promise<number> {
-  // A session reports its counts when it ends.
-  await until(
-    () => admin.query("SELECT FROM pg_stat_activity WHERE application_name LIKE 'relaybox%'"),
-    ({ rowCount }) => rowCount === 0,
-  );
+async function buffersOf(admin: pg.Pool, open?: readonly Session[]): Promise<number> {
+  await (open ? askForReports(admin, open) : sessionsHaveEnded(admin));
   await reportsHaveArrived(admin);
   const counts = await admin.query(
     'SELECT sum(heap_blks_hit + heap_blks_read + idx_blks_hit + idx_blks_read) AS buffers FROM pg_statio_user_tables',
   );
   return Number(counts.rows[0].buffers);
+}
+
+/** A session reports its counts when it ends. */
+async function sessionsHaveEnded(admin: pg.Pool): Promise<void> {
+  await until(
+    () => admin.query("SELECT FROM pg_stat_activity WHERE application_name LIKE 'relaybox%'"),
+    ({ rowCount }) => rowCount === 0,
+  );
+}
+
+/** PostgreSQL 14 cannot be asked. There, a session reports after a statement if its last report is 500 ms old. */
+async function askForReports(admin: pg.Pool, sessions: readonly Session[]): Promise<void> {
+  const { rowCount: canAsk } = await admin.query(
+    "SELECT FROM pg_proc WHERE proname = 'pg_stat_force_next_flush'",
+  );
+  if (!canAsk) await sleep(550);
+  for (const session of sessions)
+    await session.query(canAsk ? 'SELECT pg_stat_force_next_flush()' : 'SELECT 1');
 }
 
 /** PostgreSQL 14 queues the reports for a separate process. A reset takes the same way, so it arrives after them. */

@@ -38,6 +38,8 @@ function filesOf(args: readonly string[]): string[] {
 function filesRunBy(args: readonly string[]): string[] {
   const calls = [...ci(args).stdout.matchAll(/^npm (?:run )?(test\S*)(?: --(.*))?$/gm)];
   return calls.flatMap(([, script, more = '']) => {
+    // It repeats some files on another server.
+    if (script === 'test:plans') return [];
     const [, options] = manifest.scripts[script].split('vitest run');
     return options === undefined ? [] : filesOf(`${options}${more}`.split(' ').filter(Boolean));
   });
