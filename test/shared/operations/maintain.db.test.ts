@@ -106,7 +106,7 @@ describe('retention', () => {
     expect((await cycle(LONG_MS)).removed.outbox).toBe(1);
   });
 
-  it('gives a table that is behind the time that the others have left', async () => {
+  it('gives a table that is behind the rest of the cycle, but starts no batch that may not fit', async () => {
     for (let n = 0; n < 20; n++) await row({ state: 2, processed_at_utc: daysAgo(8) });
     const skip = stopClock();
     const { purges } = db.operations;
@@ -120,7 +120,7 @@ describe('retention', () => {
       { ...db.maintenance, operations, retentionTurns: ['outbox', 'inbox', 'receipts'] },
       { deadline: Deadline.in(12_000), telemetry: counting().telemetry },
     );
-    expect(report).toMatchObject({ removed: { outbox: 12 }, more: true });
+    expect(report).toMatchObject({ removed: { outbox: 11 }, more: true });
   });
 
   it('by hand: counts in a dry run, removes up to the limit, and says that there is more', async () => {
