@@ -16,25 +16,17 @@ export function addTraffic(program: Cli): void {
   program
     .command('traffic')
     .description("Shows each lane's throughput, failures, backlog and times. Name a lane to see each step.")
-    .examples('--since 7d', '--type payment.requested --since 3h', '--since now')
+    .examples('--since 7d', '--type payment.requested --since 3h', '--since 2027-03-01T18:00Z')
     .withLane()
     .option('--outbox', 'only the outbox')
     .option('--inbox', 'only the inbox')
-    .option(
-      '--since <time>',
-      'the start (ISO 8601, a duration like 2h, or now; default: a day ago)',
-      timeOrNow,
-    )
+    .option('--since <time>', 'the start (ISO 8601, or a duration like 2h; default: a day ago)', time)
     .option(
       '--until <time>',
       'the end; the future shows what will be due (default: now, or a day after a start that is not past)',
-      timeOrNow,
+      time,
     )
     .onTarget(traffic);
-}
-
-function timeOrNow(text: string): string | number {
-  return text === 'now' ? 0 : time(text);
 }
 
 async function traffic(target: Target, options: TrafficOptions): Promise<Report> {

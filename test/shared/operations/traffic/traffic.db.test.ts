@@ -35,7 +35,7 @@ it('shows what will be due in a period of the future, also before the first cycl
     type('remind'),
   ]);
   expect(await ask({ ...tonight, until: inHours(2000) })).toMatchObject({ more: true });
-  const { stdout } = await cli(['traffic', '--since', 'now', '--url', db.url]);
+  const { stdout } = await cli(['traffic', '--since', inHours(0.5), '--url', db.url]);
   expect(stdout).toMatch(/WILL BE DUE +FIRST DUE\noutbox orders +3 .*\ninbox remind +3 /);
 });
 
