@@ -10,17 +10,39 @@ const LAMBDA_ROOTS = '/var/runtime/ca-cert.pem';
 /** Matches each certificate in a PEM text. */
 export const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** A context for each `ca`, with the defaults of Node that went into it. */
-const contexts = new Map<string | undefined, { defaults: unknown[]; context: tls.SecureContext }>();
+/** The region in the name of an RDS host. China has both orders. */
+const RDS_REGION = /(?<=\.)[a-z-]+-\d+(?=\.rds\.)|(?<=\.rds\.)[a-z-]+-\d+(?=\.)/;
+
+/** A context for each region and `ca`, with the defaults of Node that went into it. */
+const contexts = new Map<string, { defaults: unknown[]; context: tls.SecureContext }>();
 const MAX_CONTEXTS = 16;
 
-/** The trusted roots as PEM, for a driver that builds its own context. */
-export async function trustedCertificates(ca?: string): Promise<string[]> {
-  if (ca !== undefined) return [...certificatesIn(ca), ...nodeRoots()];
+/** Undefined unless the host is named as on RDS. */
+export function rdsRegionOf(host: string): string | undefined {
+  return RDS_REGION.exec(host)?.[0];
+}
+
+/**
+ * The trusted roots as PEM, for a driver that builds its own context.
+ *
+ * @param region leaves out the stock roots that RDS does not use there. The application's own roots always stay.
+ */
+export async function trustedCertificates(ca?: string, region?: string): Promise<string[]> {
+  const likely = (pem: string) => region === undefined || signsRdsIn(region, pem);
+  const stock = new Set(tls.rootCertificates);
+  const ofNode = nodeRoots().filter((pem) => !stock.has(pem) || likely(pem));
+  if (ca !== undefined) return [...certificatesIn(ca), ...ofNode];
   const { default: rds } = await import('aws-ssl-profiles');
   // Each root is parsed at a cold start, and the lists overlap.
-  const all = [...rds.ca, ...lambdaRoots(), ...nodeRoots()];
+  const all = [...rds.ca.filter(likely), ...lambdaRoots().filter(likely), ...ofNode];
   return [...new Map(all.map((pem) => [pem.replace(/\s/g, ''), pem])).values()];
+}
+
+/** A guess that needs no parsing, because a certificate holds its names as plain text. RDS Proxy uses Amazon's public roots. */
+function signsRdsIn(region: string, pem: string): boolean {
+  const bytes = Buffer.from(pem.replace('-----BEGIN CERTIFICATE-----', ''), 'base64');
+  const names = [`Amazon RDS ${region} `, 'Amazon Root CA', 'Starfield Services Root'];
+  return names.some((name) => bytes.includes(name));
 }
 
 /** The read is synchronous, because Lambda's init phase would end without waiting for it. */
@@ -35,8 +57,11 @@ function lambdaRoots(): readonly string[] {
 /**
  * The roots that a connection is verified against: Node's, plus either `ca` (PEM) or those of RDS. Parsing them is slow, so
  * connections share a context. It is built again if the application has changed Node's roots or TLS defaults since.
+ *
+ * @param region narrows them to the few that RDS uses there. If a certificate then fails, try again without it.
  */
-export async function trustedRoots(ca?: string): Promise<tls.SecureContext> {
+export async function trustedRoots(ca?: string, region?: string): Promise<tls.SecureContext> {
+  const key = JSON.stringify([region, ca]);
   const { DEFAULT_MIN_VERSION, DEFAULT_MAX_VERSION, DEFAULT_CIPHERS, DEFAULT_ECDH_CURVE } = tls;
   const defaults = [
     nodeRoots(),
@@ -46,16 +71,16 @@ export async function trustedRoots(ca?: string): Promise<tls.SecureContext> {
     DEFAULT_ECDH_CURVE,
   ];
   const kept = () => {
-    const found = contexts.get(ca);
+    const found = contexts.get(key);
     return found?.defaults.every((value, index) => value === defaults[index]) ? found.context : undefined;
   };
   const known = kept();
   if (known) return known;
-  const roots = await trustedCertificates(ca);
+  const roots = await trustedCertificates(ca, region);
   // Another connection may have built it meanwhile.
   const context = kept() ?? tls.createSecureContext({ ca: roots });
   if (contexts.size >= MAX_CONTEXTS) contexts.clear();
-  contexts.set(ca, { defaults, context });
+  contexts.set(key, { defaults, context });
   return context;
 }
 

@@ -1,15 +1,16 @@
+import type { TLSSocket } from 'node:tls';
 import pg from 'pg';
 import { within } from '../../../core/time-limit.ts';
 import { warnOnce } from '../../../core/warn.ts';
 import type { ConnectOptions, ResolvedHost } from '../../common/connection-settings.ts';
 import type { Login } from '../../common/credentials.ts';
-import { trustedRoots, warnOfNoTls, warnOfWeakTls } from '../../common/tls.ts';
+import { rdsRegionOf, trustedRoots, warnOfNoTls, warnOfWeakTls } from '../../common/tls.ts';
 import { Connection } from './connection.ts';
 import { projectUnknown, settingRefused } from './connection-errors.ts';
 import { DURABLE } from './durable.ts';
 import { embeddedServers } from './embedded-servers.ts';
 import { timeoutMs, WATCH_SOCKET } from './given-up.ts';
-import { announcedProcessId, listen } from './internals.ts';
+import { announcedProcessId, listen, socketOf } from './internals.ts';
 import { run } from './query.ts';
 
 const READ_COMMITTED = "SET default_transaction_isolation = 'read committed'";
@@ -41,6 +42,9 @@ const UNBOUND =
 const NAME_THE_PROJECT =
   ". Supabase's pooler needs the login's name as <role>.<project reference>, and the host of that project's pooler";
 
+/** The hosts whose certificate has failed against the roots of their region. */
+const needAllRoots = new Set<string>();
+
 /** Opens one connection. Its pool adds the client's `release`. */
 export async function openConnection(
   host: ResolvedHost,
@@ -50,6 +54,7 @@ export async function openConnection(
   warnOfWeakTls(host.tls !== false, options.ca ?? host.ca);
   if (!host.tls && !host.declinesTls && /^(?:require|verify)/.test(process.env['PGSSLMODE'] ?? ''))
     warnOfNoTls('PGSSLMODE');
+  const region = needAllRoots.has(host.host) ? undefined : rdsRegionOf(host.host);
   const client = new pg.Client({
     host: host.host,
     port: host.port ?? 5432,
@@ -57,7 +62,7 @@ export async function openConnection(
     ...login,
     ...embeddedServers.get(`${host.host}:${host.port}`)?.(),
     // Node verifies the chain and the host name by default.
-    ssl: host.tls && { secureContext: await trustedRoots(options.ca ?? host.ca) },
+    ssl: host.tls && { secureContext: await trustedRoots(options.ca ?? host.ca, region) },
     enableChannelBinding: host.tls !== false,
     keepAlive: true,
     ...(!host.proxy && { application_name: options.applicationName ?? 'relaybox' }),
@@ -82,9 +87,20 @@ export async function openConnection(
     return connection;
   } catch (error) {
     connection.cut();
+    // Only the full list may refuse a certificate. The server has not seen the login yet.
+    if (region !== undefined && refusedCertificate(client, error)) {
+      needAllRoots.add(host.host);
+      return await openConnection(host, login, options);
+    }
     if (projectUnknown(error)) error.message += NAME_THE_PROJECT;
     throw error;
   }
+}
+
+/** With NODE_TLS_REJECT_UNAUTHORIZED=0, the socket notes a bad certificate although the error has another cause. */
+function refusedCertificate(client: pg.Client, error: unknown): boolean {
+  const { authorizationError } = socketOf(client) as TLSSocket;
+  return Boolean(authorizationError) && authorizationError === Object(error).code;
 }
 
 /**

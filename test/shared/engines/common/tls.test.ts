@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import tls, { rootCertificates } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
-import { trustedCertificates, trustedRoots } from '../../../../shared/engines/common/tls.ts';
+import { rdsRegionOf, trustedCertificates, trustedRoots } from '../../../../shared/engines/common/tls.ts';
 import { unavailable } from '../../../../shared/engines/sqlserver/driver/connection-errors.ts';
 import {
   poolConfig,
@@ -30,6 +30,26 @@ test('the roots of RDS that are bundled stay valid for a year and more, each kin
   for (const [region, kinds] of regions) {
     expect([...kinds].sort(), region).toEqual(['ECC384', 'RSA2048', 'RSA4096']);
   }
+});
+
+test.each([
+  ['shop.cluster-abc.eu-central-1.rds.amazonaws.com', 'eu-central-1'],
+  ['shop-1.proxy-abc.us-gov-west-1.rds.amazonaws.com', 'us-gov-west-1'],
+  ['shop.abc.rds.cn-north-1.amazonaws.com.cn', 'cn-north-1'],
+  ['db.eu-central-1.example.com', undefined],
+])('the region of %s is %s', (host, region) => {
+  expect(rdsRegionOf(host)).toBe(region);
+});
+
+test("a region's list has its own roots and those of RDS Proxy, and no other stock root", async () => {
+  const [all, few] = [await trustedCertificates(), await trustedCertificates(undefined, 'eu-west-1')];
+  expect(all).toEqual(expect.arrayContaining(few));
+  const subjectOf = (pem: string) => new X509Certificate(pem).subject;
+  const own = tls.getCACertificates('extra');
+  const names = few.filter((pem) => !own.includes(pem)).map(subjectOf);
+  expect(names.filter((name) => authority.test(name))).toHaveLength(3);
+  expect(few.map(subjectOf).join()).toContain('Amazon Root CA 1');
+  for (const name of names) expect(name).toMatch(/eu-west-1|Amazon Root CA|Starfield Services/);
 });
 
 test('on SQL Server, a root without TLS gives a warning, and an untrusted root names the option', async () => {

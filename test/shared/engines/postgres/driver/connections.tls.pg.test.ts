@@ -1,11 +1,13 @@
 import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
+import dns from 'node:dns';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect as connectTcp, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createSecureContext, TLSSocket } from 'node:tls';
-import { afterAll, beforeAll, describe, expect, inject, onTestFinished, test, vi } from 'vitest';
+import tls, { createSecureContext, TLSSocket } from 'node:tls';
+import rds from 'aws-ssl-profiles';
+import { afterAll, beforeAll, beforeEach, describe, expect, inject, onTestFinished, test, vi } from 'vitest';
 import { readCertificateFile } from '../../../../../shared/engines/common/certificate-file.ts';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import { freePort } from '../../../../../shared/testing/postgres.ts';
@@ -17,7 +19,7 @@ let server: Server;
 let port: number;
 const sockets = new Set<Socket>();
 
-/** A certificate for `localhost` only, signed by itself. False where there is no openssl to make one. */
+/** A certificate for `localhost` and the hosts of one region, signed by itself. False where there is no openssl to make one. */
 function certificate(): boolean {
   folder = mkdtempSync(join(tmpdir(), 'relaybox-tls-'));
   try {
@@ -35,7 +37,12 @@ function certificate(): boolean {
           '-days',
           '2',
         ],
-        ...['-subj', '/CN=relaybox test', '-addext', 'subjectAltName=DNS:localhost'],
+        ...[
+          '-subj',
+          '/CN=relaybox test',
+          '-addext',
+          'subjectAltName=DNS:localhost,DNS:*.eu-west-1.rds.invalid',
+        ],
         ...['-keyout', join(folder, 'key.pem'), '-out', join(folder, 'cert.pem')],
       ],
       { stdio: 'ignore' },
@@ -143,5 +150,43 @@ describe.skipIf(!possible)('TLS', () => {
     await expect(ask('127.0.0.1', { ca })).rejects.toMatchObject({
       cause: { code: 'ERR_TLS_CERT_ALTNAME_INVALID' },
     });
+  });
+});
+
+describe.skipIf(!possible)('a host that is named as on RDS', () => {
+  beforeEach(() => {
+    const { lookup } = dns;
+    const toLoopback = (_: string, ...rest: unknown[]) => Reflect.apply(lookup, dns, ['127.0.0.1', ...rest]);
+    const spy = vi.spyOn(dns, 'lookup').mockImplementation(toLoopback);
+    return () => spy.mockRestore();
+  });
+
+  /** The server has two sockets for each. */
+  async function handshakes(host: string, options: { ca?: string } = {}): Promise<number> {
+    const before = sockets.size;
+    expect(await ask(host, options)).toEqual([{ one: 1 }]);
+    return (sockets.size - before) / 2;
+  }
+
+  test("takes one handshake with the application's own root", async () => {
+    expect(await handshakes('own.eu-west-1.rds.invalid', { ca })).toBe(1);
+  });
+
+  test('is refused with an unknown root, or with the name of another host', async () => {
+    await expect(ask('unknown.eu-west-1.rds.invalid')).rejects.toThrow(/DEPTH_ZERO_SELF_SIGNED_CERT/);
+    await expect(ask('other.eu-west-2.rds.invalid', { ca })).rejects.toThrow(/does not match/);
+  });
+
+  test('is trusted with a stock root from outside its region, at the price of one more handshake', async () => {
+    // Setting Node's roots drops the contexts that were built before.
+    const dropContexts = () => tls.setDefaultCACertificates(tls.getCACertificates('default'));
+    rds.ca.push(ca);
+    dropContexts();
+    onTestFinished(() => {
+      rds.ca.pop();
+      dropContexts();
+    });
+    expect(await handshakes('unusual.eu-west-1.rds.invalid')).toBe(2);
+    expect(await handshakes('unusual.eu-west-1.rds.invalid')).toBe(1);
   });
 });
