@@ -11,7 +11,7 @@ export interface HandlerBundling {
   readonly externalModules?: string[];
   /** Whether to minify the bundle. @default true */
   readonly minify?: boolean;
-  /** Makes stack traces point to your source lines, at the price of a slower cold start. @default true */
+  /** Makes stack traces point to your source lines, at the price of a slower first error. @default true */
   readonly sourceMap?: boolean;
   /** Expressions to replace at build time, such as `process.env.STAGE`. @default - none */
   readonly define?: Record<string, string>;
@@ -44,6 +44,8 @@ type Exports = readonly string[] | undefined;
 export interface Bundled {
   readonly exports: Exports;
   readonly sources: readonly string[];
+  /** Whether its code can ask Node about source maps, other than through a stack trace. */
+  readonly asksForSourceMaps: boolean;
 }
 
 /** Writes `index.mjs` and its source map into `folder`. */
@@ -52,9 +54,11 @@ export function bundleHandler(entry: string, folder: string, options: HandlerBun
   const outfile = join(folder, 'index.mjs');
   const { metafile } = esbuildFor(entry).buildSync(buildOptions(entry, outfile, options));
   if (sourceMap) rebaseSourceMap(`${outfile}.map`);
+  const code = readFileSync(outfile, 'utf8');
   // esbuild does not read a banner.
-  const exports = /\bexport\b/.test(banner) ? undefined : exportsOf(entry, outfile, metafile);
-  return { exports, sources: sourcesIn(entry, metafile) };
+  const exports = /\bexport\b/.test(banner) ? undefined : exportsOf(entry, code, metafile);
+  const asksForSourceMaps = /findSourceMap|getCallSites|enable-source-maps/.test(code);
+  return { exports, sources: sourcesIn(entry, metafile), asksForSourceMaps };
 }
 
 /** The full paths of the files in a bundle, without those of installed packages. */
@@ -104,12 +108,12 @@ interface Metafile {
   readonly outputs: Readonly<Record<string, { readonly exports?: readonly string[] }>>;
 }
 
-function exportsOf(entry: string, bundle: string, { outputs }: Metafile): Exports {
+function exportsOf(entry: string, code: string, { outputs }: Metafile): Exports {
   const names = Object.values(outputs).flatMap((output) => output.exports ?? []);
   // The handler may be a member of the default export. That is where the exports of a CommonJS entry end up.
   if (names.includes('default') && !exportsBareFunction(readFileSync(entry, 'utf8'))) return undefined;
   // An `export *` stays in the bundle only if its module is external.
-  return /\bexport ?\* ?from ?"/.test(readFileSync(bundle, 'utf8')) ? undefined : names;
+  return /\bexport ?\* ?from ?"/.test(code) ? undefined : names;
 }
 
 /**

@@ -12,6 +12,7 @@ import type {
 } from '../checks/facts.ts';
 import { DAY } from '../checks/finding.ts';
 import { unqualified } from '../constructs/producer.ts';
+import { hasLazySourceMap, SOURCE_MAPS_FLAG } from '../constructs/source-maps.ts';
 import type { Sweep } from '../constructs/sweep.ts';
 import type { WakeQueue } from '../constructs/wake-queue.ts';
 import { type KnownQueueFacts, queueFacts } from './queues.ts';
@@ -77,7 +78,8 @@ function runtimeFacts(
   return {
     runtime: typeof runtime === 'string' ? runtime : undefined,
     memoryMb: defined && literal(defined.read('MemorySize'), 128),
-    sourceMaps: flatten(variable(templates, fn, 'NODE_OPTIONS')).includes('--enable-source-maps'),
+    sourceMaps:
+      hasLazySourceMap(fn) || flatten(variable(templates, fn, 'NODE_OPTIONS')).includes(SOURCE_MAPS_FLAG),
   };
 }
 
