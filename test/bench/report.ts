@@ -83,6 +83,16 @@ export interface RaceRow extends Speed {
   readonly ratio: number;
 }
 
+/** A contender's median CPU time, from the start of its process. */
+export interface ColdRow {
+  readonly work: string;
+  readonly name: string;
+  readonly initMs: number;
+  readonly totalMs: number;
+  /** Relaybox's total, divided by this contender's. */
+  readonly ratio: number;
+}
+
 /** The time from a commit until a host delivers its message. */
 export interface Latency {
   readonly table: 'alone' | 'uneven' | 'hosts';
@@ -94,11 +104,14 @@ export interface Latency {
 
 export interface Report {
   /** The size of the run, the machine and the versions. */
+  readonly machine: string;
+  /** The same, with the speed of the simulated network. */
   readonly setup: string;
   readonly goals: readonly Goal[];
   readonly figures: readonly Figure[];
   readonly burdens: readonly Burden[];
   readonly bursts: readonly BurstRow[];
+  readonly coldStarts: readonly ColdRow[];
   readonly latencies: readonly Latency[];
   readonly races: readonly RaceRow[];
   /** Undefined unless the everyday scenario ran. */
@@ -137,6 +150,7 @@ export async function writeDocs(report: Report): Promise<void> {
   });
   await writeBurdens(report);
   await writeBursts(report);
+  await writeColdStarts(report);
   await fill('README.md', { headlines: headlines(races) });
   if (counts) await writeCounts(counts);
 }
@@ -159,6 +173,27 @@ export async function writeBursts({ bursts }: Report): Promise<void> {
   );
   const head = '| `maxConcurrency` | `parallelism` | Instances at work | Seconds | Floor, in seconds |';
   await fill(MANUAL, { burst: [head, '|--:|--:|--:|--:|--:|', ...rows] });
+}
+
+/** Replaces the table of cold starts, and the rows of their goals. */
+export async function writeColdStarts({ machine, coldStarts, goals }: Report): Promise<void> {
+  const rows = coldStarts.map(({ work, name, ratio, totalMs, initMs }, n) => {
+    const [group, against] = coldStarts[n - 1]?.work === work ? ['', ratio.toFixed(2)] : [work, ''];
+    return `| ${group} | ${name} | ${against} | ${shown(totalMs)} | ${shown(initMs)} |`;
+  });
+  const head = "| Function | Built with | Relaybox's time ÷ this time | CPU, ms | Of that in init, ms |";
+  await fill(MANUAL, { cold: [head, '|---|---|--:|--:|--:|', ...rows, '', machine] });
+  await replaceGoals(goals);
+}
+
+/** Leaves the rows of all other goals as they are. */
+async function replaceGoals(goals: readonly Goal[]): Promise<void> {
+  const file = new URL(SCORECARD, root);
+  const lines = (await readFile(file, 'utf8')).split('\n').map((line) => {
+    const goal = goals.find(({ name }) => line.startsWith(`| ${name} |`));
+    return goal ? goalRow(goal) : line;
+  });
+  await writeFile(file, lines.join('\n'));
 }
 
 /** The cost test makes every table that comes from the counts, and holds the docs to them afterwards. */

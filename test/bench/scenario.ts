@@ -1,6 +1,6 @@
 import pg from 'pg';
 import type { Counts } from '../../scripts/cost/counts.ts';
-import type { Burden, BurstRow, Latency, RaceRow, Speed, Table } from './report.ts';
+import type { Burden, BurstRow, ColdRow, Latency, RaceRow, Speed, Table } from './report.ts';
 
 /** Every file in `scenarios/` exports one of these as `scenario`. The file's name is what `--only` takes. */
 export type Scenario = (bench: Bench) => Promise<void>;
@@ -43,6 +43,8 @@ export interface Bench {
   burden(row: Burden): void;
   /** Adds a row to the table of bursts. */
   burst(row: BurstRow): void;
+  /** Adds a row to the table of cold starts. */
+  coldStart(row: ColdRow): void;
   /** Adds a row to a table of latencies on hosts, with the median and the 99th percentile of its samples. */
   latency(table: Latency['table'], name: string, network: string, samplesMs: readonly number[]): void;
   /** Records a goal, which fails the run if it is missed. */

@@ -3,96 +3,115 @@ import { randomUUID } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { runMigrations } from 'graphile-worker';
+import { LAZY_SOURCE_MAP } from '../../../infra/constructs/lazy-source-map.ts';
 import { closeConnections, withTransaction } from '../../../shared/lambda/postgres/index.ts';
 import { readSettings } from '../../../shared/lambda/settings/environment.ts';
-import { type ColdStart, coldStart } from '../contenders/cold-start.ts';
+import { type ColdStart, type ColdTimes, coldStart } from '../contenders/cold-start.ts';
 import { checkEffects, createEffects } from '../contenders/effects.ts';
+import { createSeen, QUIET } from '../contenders/graphile-job.ts';
 import { messageType } from '../contenders/handlers.ts';
 import { startPgBoss } from '../contenders/peers.ts';
-import { type Bench, payload, poolFor, ratio, type Scenario } from '../scenario.ts';
+import { GRAPHILE, PG_BOSS } from '../report.ts';
+import { type Bench, median, payload, poolFor, ratio, type Scenario, upTo } from '../scenario.ts';
 import { startSecured } from '../stand-ins/secured.ts';
 
 const WAKE = { Records: [{ messageId: '1', eventSource: 'aws:sqs', body: '{}' }] };
+const BARE = 'Bare clients';
+const ROUNDS = 10;
 
-/** The CPU time of cold starts, with TLS and a secret. */
+/** A function that writes one effect, whose number it finds in its job or its event. */
+interface Contender {
+  readonly name: string;
+  readonly start: ColdStart;
+  /** Leaves the job that it will find. */
+  readonly addJob?: (body: object) => Promise<unknown>;
+}
+
+type Deployment = Awaited<ReturnType<typeof deploy>>;
+
+/** The CPU time from a new process to its first answer, with TLS and a secret. */
 export const scenario: Scenario = async (bench) => {
-  await producers(bench);
-  await handlers(bench);
+  await handlers(bench, await deploy(bench));
+  await producers(bench, await deploy(bench));
 };
 
-async function deployment(bench: Bench) {
+async function deploy(bench: Bench) {
   const folder = await mkdtemp(join(tmpdir(), 'relaybox-bench-'));
   bench.defer(() => rm(folder, { recursive: true }));
   const url = await bench.database();
-  return { folder, url, admin: poolFor(bench, url), ...(await startSecured(bench, url, folder)) };
-}
-
-/** A producer, against the same calls made with bare clients. */
-async function producers(bench: Bench): Promise<void> {
-  const { folder, admin, environment, messages } = await deployment(bench);
-  await admin.query('CREATE TABLE orders (id text)');
-
-  function contender(program: string) {
-    const start = coldStart(program, folder);
-    const inits: number[] = [];
-    async function invoke(): Promise<number> {
-      const before = messages();
-      const { init, invocation } = await start({ orderId: '1' }, environment);
-      assert.equal(messages(), before + 1);
-      inits.push(init);
-      return invocation;
-    }
-    return { inits, invoke };
-  }
-
-  const [producer, clients] = [contender('cold-producer'), contender('cold-clients')];
-  const first = await bench.compare(21, { producer: producer.invoke, clients: clients.invoke });
-  bench.record(
-    'costs',
-    {
-      "CPU of a cold producer's init": producer.inits,
-      'CPU of its first invocation, with TLS and a secret': first.producer,
-      'CPU of init with bare `pg`, SQS and Secrets Manager clients': clients.inits,
-      'CPU of their first invocation': first.clients,
-    },
-    'ms',
-  );
-  const name = "CPU of a cold producer's first invocation, against bare clients";
-  bench.goal(name, ratio(first.producer, first.clients), 'at most', 1.4);
-}
-
-/** A handler that is woken for one message, against pg-boss with one job. */
-async function handlers(bench: Bench): Promise<void> {
-  const { folder, url, admin, environment } = await deployment(bench);
+  const admin = poolFor(bench, url);
   await createEffects(admin);
+  await createSeen(admin);
+  await runMigrations({ connectionString: url, ...QUIET });
   const boss = await startPgBoss(bench, url, 1);
   await boss.createQueue('orders');
+  return { folder, url, admin, boss, ...(await startSecured(bench, url, folder)) };
+}
+
+async function handlers(bench: Bench, deployment: Deployment): Promise<void> {
+  const { folder, url, admin, boss } = deployment;
   const settings = readSettings({ RELAYBOX_DATABASE_URL: url });
   bench.defer(closeConnections);
+  const message = (body: object) => ({ id: randomUUID(), source: 'shop', messageType, payload: body });
+  const against = await race(bench, deployment, 'Handler', [
+    {
+      name: 'Relaybox',
+      start: coldStart('relaybox-handler', folder, { banner: LAZY_SOURCE_MAP }),
+      addJob: (body) => withTransaction(({ inbox }) => inbox.add(message(body)), { settings }),
+    },
+    {
+      name: PG_BOSS,
+      start: coldStart('pg-boss-handler', folder),
+      addJob: (body) => boss.send('orders', body),
+    },
+    {
+      name: GRAPHILE,
+      start: coldStart('graphile-handler', folder),
+      addJob: (body) => admin.query("SELECT graphile_worker.add_job('orders', $1)", [body]),
+    },
+    { name: BARE, start: coldStart('bare-handler', folder) },
+  ]);
+  bench.goal("CPU of a handler's cold start, against pg-boss", against(PG_BOSS), 'at most', 1.25);
+}
 
-  const message = { source: 'shop', messageType, payload: { ...payload, n: 0 } };
-  const addMessage = () =>
-    withTransaction(({ inbox }) => inbox.add({ ...message, id: randomUUID() }), { settings });
-  const addJob = () => boss.send('orders', message.payload);
+async function producers(bench: Bench, deployment: Deployment): Promise<void> {
+  const { folder, messages } = deployment;
+  const contenders = [
+    { name: 'Relaybox', start: coldStart('relaybox-producer', folder) },
+    { name: 'pg-boss', start: coldStart('pg-boss-producer', folder) },
+    { name: 'graphile-worker, through SQL', start: coldStart('graphile-producer', folder) },
+    { name: BARE, start: coldStart('bare-producer', folder) },
+  ];
+  const against = await race(bench, deployment, 'Producer', contenders);
+  assert.equal(messages(), contenders.length * bench.size(ROUNDS), 'Each producer sends one wake');
+  bench.goal("CPU of a producer's cold start, against bare clients", against(BARE), 'at most', 1.4);
+}
+
+/** Starts the contenders together in each round. Returns Relaybox's CPU time, divided by that of another. */
+async function race(
+  bench: Bench,
+  { admin, environment }: Deployment,
+  work: string,
+  contenders: readonly Contender[],
+): Promise<(name: string) => number> {
   const wakeQueues = JSON.stringify({ [messageType]: environment.RELAYBOX_WAKE_QUEUE_URL });
-  const plain = { ...environment, RELAYBOX_INBOX_WAKE_QUEUE_URLS: wakeQueues };
-  const mapped = { ...plain, NODE_OPTIONS: '--enable-source-maps' };
-
-  const contender = (add: () => Promise<unknown>, start: ColdStart, env: NodeJS.ProcessEnv) => async () => {
-    await add();
-    const { init, invocation } = await start(WAKE, env);
-    await checkEffects(admin, [0]);
-    return init + invocation;
-  };
-  const [ours, theirs] = [coldStart('cold-handler', folder), coldStart('cold-pg-boss', folder)];
-  const times = await bench.compare(11, {
-    "CPU of a cold handler's init and first message, with TLS and a secret": contender(
-      addMessage,
-      ours,
-      mapped,
-    ),
-    'The same without source maps': contender(addMessage, ours, plain),
-    'The same with pg-boss, without source maps': contender(addJob, theirs, plain),
-  });
-  bench.record('costs', times, 'ms');
+  const env = { ...environment, RELAYBOX_INBOX_WAKE_QUEUE_URLS: wakeQueues };
+  const samples: (ColdTimes & { name: string })[] = [];
+  for (let round = 0; round < bench.size(ROUNDS); round++) {
+    await Promise.all(contenders.map(({ addJob }, n) => addJob?.({ ...payload, n })));
+    const started = contenders.map(async ({ name, start, addJob }, n) => {
+      samples.push({ name, ...(await start(addJob ? WAKE : { n }, env)) });
+    });
+    await Promise.all(started);
+    await checkEffects(admin, upTo(contenders.length));
+  }
+  const times = (name: string, part: keyof ColdTimes) =>
+    samples.filter((each) => each.name === name).map((each) => each[part]);
+  const against = (name: string) => ratio(times('Relaybox', 'totalMs'), times(name, 'totalMs'));
+  for (const { name } of contenders) {
+    const [initMs, totalMs] = [median(times(name, 'initMs')), median(times(name, 'totalMs'))];
+    bench.coldStart({ work, name, initMs, totalMs, ratio: against(name) });
+  }
+  return against;
 }

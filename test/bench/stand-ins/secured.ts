@@ -10,12 +10,15 @@ import { json } from 'node:stream/consumers';
 import { createSecureContext, TLSSocket } from 'node:tls';
 import type { Bench } from '../scenario.ts';
 
+/** Relaybox chooses its roots by this name. The function must resolve it to loopback. */
+const HOST = 'shop.cluster-abc.us-east-1.rds.invalid';
+
 /**
- * What a deployed producer talks to, all over TLS: the database at `url`, and stand-ins for Secrets Manager and SQS.
- * Returns the producer's environment. The certificate goes into `folder`, and needs `openssl`.
+ * What a deployed function talks to, all over TLS: the database at `url`, and stand-ins for Secrets Manager and SQS.
+ * Returns the function's environment. The certificate goes into `folder`, and needs `openssl`.
  */
 export async function startSecured(bench: Pick<Bench, 'defer'>, url: string, folder: string) {
-  const request = `req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=bench -addext subjectAltName=IP:127.0.0.1,DNS:localhost`;
+  const request = `req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=bench -addext subjectAltName=IP:127.0.0.1,DNS:${HOST}`;
   execFileSync('openssl', `${request} -keyout key.pem -out cert.pem`.split(' '), {
     cwd: folder,
     stdio: 'ignore',
@@ -65,7 +68,7 @@ export async function startSecured(bench: Pick<Bench, 'defer'>, url: string, fol
       AWS_ENDPOINT_URL_SECRETS_MANAGER: endpoint,
       RELAYBOX_WAKE_QUEUE_URL: `${endpoint}/000000000000/wake`,
       RELAYBOX_DATABASE: JSON.stringify({
-        host: 'localhost',
+        host: HOST,
         port: await listen(database),
         database: pathname.slice(1),
         secretArn: 'arn:aws:secretsmanager:us-east-1:000000000000:secret:database',
