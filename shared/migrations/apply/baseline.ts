@@ -43,10 +43,7 @@ export async function baselineOf(
 
   const numbered = files.filter(({ name }) => !isRepeatable(name));
   const last = numbered.at(-1)?.name;
-  const histories = baseline === undefined ? [] : await historiesOf(send, folder, found, traces);
-  // Files that make only functions, types or roles leave no table behind.
-  const isListed = histories.length > 0 && traces.missing.length === 0;
-  if (traces.named.length === 0 && !isListed) return [];
+  if (traces.named.length === 0 && !(traces.unknowable && baseline !== undefined)) return [];
   if (baseline === undefined || baseline !== last) throw needsBaseline(folder, found, traces, last);
   if (traces.missing.length > 0) {
     throw refusal(
@@ -54,7 +51,8 @@ export async function baselineOf(
       traces.created.length > 0 ? IF_BEHIND : IF_NONE,
     );
   }
-  for (const history of histories) checkLevel(history, numbered, baseline);
+  for (const history of await historiesOf(send, folder, found, traces))
+    checkLevel(history, numbered, baseline);
   return numbered;
 }
 

@@ -37,7 +37,7 @@ export function explain(failure: Failure, record: FileRecord): Error {
       isBegun &&
         `The statements before line ${next} have committed, and the next deployment goes on from there.`,
       leftoverOf(progress),
-      `If you run ${isBegun ? 'the rest of' : 'all of'} the file by hand instead, record that, or it will run again:`,
+      `If you run ${isBegun ? 'the rest of ' : ''}the file by hand instead, leave out any down section. Then record that, or it will run again:`,
     ],
     record.noteSql(file),
   );

@@ -7,13 +7,12 @@ import { sqlState } from '../../engines/postgres/driver/connection-errors.ts';
 import { skim } from '../../engines/postgres/driver/tx/tokens.ts';
 import { digestOf, nextCommit, type SqlFile, type Statement } from '../folder/folder.ts';
 import { headOf } from '../folder/statements.ts';
-import { TableUse } from '../folder/tables.ts';
 import { explain, WAITED } from './failure.ts';
 import { prepareBuild, settleBuild } from './index-build.ts';
 import { Limits, LOCK_MS } from './limits.ts';
 import type { Pending } from './plan.ts';
 import { type FileRecord, fits, type Progress } from './record.ts';
-import { withStatement } from './refusal.ts';
+import { isPrepare, isSetting, refuseLostState } from './session-state.ts';
 import type { Send } from './sessions.ts';
 
 export interface RunContext {
@@ -27,8 +26,6 @@ const PAUSE_MS = 3_000;
 /** The codes for a statement such as VACUUM, and for a block that commits. */
 const REFUSES_TRANSACTION = ['25001', '2D000'];
 const UNDEFINED_OBJECT = '42704';
-const SETTING =
-  /^(?:set (?!(?:local|constraints|transaction) )|reset |prepare |deallocate |select (?:pg_catalog \. )?set_config )/;
 /** Deferred triggers fire under the file's role, and the record is written under the login's. */
 const AS_LOGIN =
   'SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL SESSION AUTHORIZATION DEFAULT; SET LOCAL role TO DEFAULT';
@@ -61,10 +58,10 @@ export class FileRun {
     const file = this.#file;
     const { record, deadline } = this.#context;
     const committed = file.statements.slice(0, this.#progress.statements);
-    this.#refuseLostTables(committed);
+    refuseLostState(file, committed.length, record);
     try {
       await this.#limits.start();
-      await this.#restoreSettings(committed);
+      await this.#repeat(committed.filter((each) => isSetting(each) || isPrepare(each)));
       do await this.#patiently(() => this.#commitNext());
       while (this.#progress.statements < file.statements.length);
     } catch (cause) {
@@ -73,27 +70,8 @@ export class FileRun {
     }
   }
 
-  /** The name of a temporary table that ended with the last session could now mean a real table. */
-  #refuseLostTables(committed: readonly Statement[]): void {
-    const { temporary } = new TableUse(committed);
-    for (const statement of this.#file.statements.slice(committed.length)) {
-      if (temporary.size === 0) return;
-      const use = new TableUse([statement]);
-      for (const name of use.temporary) temporary.delete(name);
-      const lost = use.named.find(({ schema, name }) => schema === undefined && temporary.has(name));
-      if (!lost) continue;
-      throw withStatement(
-        [
-          `${this.#file.name} cannot go on: line ${statement.line} needs the temporary table ${lost.name}, which ended with an earlier deployment. Create it again before that line.`,
-          `Or run the file by hand from line ${this.#file.statements[committed.length]?.line}, and then record it:`,
-        ],
-        this.#context.record.noteSql(this.#file),
-      );
-    }
-  }
-
-  async #restoreSettings(committed: readonly Statement[]): Promise<void> {
-    for (const statement of committed.filter(({ sql }) => SETTING.test(headOf(sql))))
+  async #repeat(statements: readonly Statement[]): Promise<void> {
+    for (const statement of statements)
       await this.#execute(statement).catch((error: unknown) => this.#skipOrThrow(statement, error));
   }
 
@@ -107,6 +85,9 @@ export class FileRun {
         if (!hasTime || !WAITED.includes(sqlState(error) ?? '')) throw error;
         logger.warn('Another session holds a lock. The migration will try again', this.#place());
         await sleep(PAUSE_MS);
+        // A rollback does not undo a PREPARE.
+        await this.#send('DEALLOCATE ALL');
+        await this.#repeat(this.#file.statements.slice(0, this.#progress.statements).filter(isPrepare));
       }
     }
   }

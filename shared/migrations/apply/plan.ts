@@ -80,7 +80,7 @@ export class Plan {
       [
         `${next.name} sorts before ${later.name}, which has run. So no file ran. Rename it so that it comes last.`,
         'If another stage has run it, see docs/migrations.md#merge-a-hotfix.',
-        'Or run it by hand in this database, and then record it:',
+        'Or run it by hand in this database, without any down section, and then record it:',
       ],
       this.#record.noteSql(next),
     );

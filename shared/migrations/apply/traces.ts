@@ -13,6 +13,8 @@ export interface Traces {
   readonly created: readonly TableName[];
   /** The tables that the numbered files would have left behind, and that do not exist. */
   readonly missing: readonly TableName[];
+  /** The files create no table that could show whether they have run, and the database is not empty. */
+  readonly unknowable: boolean;
   /** Every schema with a table whose name a file uses, also if the login cannot see it. */
   readonly schemas: ReadonlySet<string>;
   /** The history tables of node-pg-migrate, as SQL. */
@@ -49,6 +51,7 @@ export async function tracesOf(send: Send, files: readonly SqlFile[], names: Nam
     named: theirs([...use.created, ...use.named].flatMap(meant)),
     created: theirs(use.created.flatMap(meant)),
     missing: lasting.filter((table) => meant(table).length === 0),
+    unknowable: use.created.length === 0 && theirs(all).length > 0,
     schemas: new Set(
       theirs(use.named.flatMap(({ name }) => byName.get(name) ?? [])).map(({ schema }) => schema),
     ),

@@ -4,7 +4,7 @@ import { join, posix } from 'node:path';
 import { errorText } from '../../core/error-text.ts';
 import { ConfigurationError } from '../../core/errors.ts';
 import { readJsonFile, readTextFile, withoutBom } from '../../core/outside-text.ts';
-import { verdictsOn } from '../read/down-files.ts';
+import { verdictsOn, versionOf } from '../read/down-files.ts';
 import { filesIn, readScript } from '../read/files.ts';
 import { inOrder, isRepeatable, isSql } from '../read/names.ts';
 import type { SqlFile } from './folder.ts';
@@ -14,6 +14,8 @@ import { statementsIn } from './statements.ts';
 export const LIMITS = { files: 5_000, bytes: 20_000_000, statements: 100_000, nameBytes: 300 } as const;
 
 const NUMBERED = /^v?\d/i;
+/** Such a name is doubtful beside another file of its version. */
+const UNDOES = /(?<![a-z])(?:down|rollback|revert|undo)(?![a-z])/i;
 const JOURNAL = 'meta/_journal.json';
 /** Notes, and what tools and operating systems keep beside migrations. */
 const NOTES = /\.md$|(?:^|\/)(?:readme|license|thumbs\.db|desktop\.ini)$|^meta\/[^/]*\.json$/i;
@@ -51,16 +53,19 @@ function isHarmless(path: string, name: string, all: readonly string[]): boolean
 
 function upFiles(path: string, names: readonly string[]): string[] {
   const verdicts = verdictsOn(path, names);
-  const doubtful = verdicts.find(({ doubt }) => doubt);
+  const ups = verdicts.filter(({ runs }) => runs);
+  const sharing = [...Map.groupBy(ups, ({ name }) => `${posix.dirname(name)} ${versionOf(name)}`).values()]
+    .filter(({ length }) => length > 1)
+    .flat();
+  const doubtful =
+    verdicts.find(({ doubt }) => doubt) ??
+    sharing.find(({ name }) => !isRepeatable(name) && UNDOES.test(posix.basename(name)));
   if (doubtful) {
     throw new ConfigurationError(
       `${join(path, doubtful.name)} may undo a migration. If it does, move it out of the folder. Otherwise rename it.`,
     );
   }
-  return verdicts
-    .filter(({ runs }) => runs)
-    .map(({ name }) => name)
-    .sort(inOrder);
+  return ups.map(({ name }) => name).sort(inOrder);
 }
 
 function checkNames(path: string, names: readonly string[]): void {

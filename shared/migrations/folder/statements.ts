@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { ConfigurationError } from '../../core/errors.ts';
 import { linesOf } from '../../core/outside-text.ts';
-import { firstTokens, symbolOf, tokens, wordOf } from '../../engines/postgres/driver/tx/tokens.ts';
+import { firstTokens, skim, symbolOf, tokens, wordOf } from '../../engines/postgres/driver/tx/tokens.ts';
 import { controlOf } from '../read/blocks.ts';
 import { asksForCommits, psql, statementsOf } from '../read/psql.ts';
 import { type Step, stepsOf } from '../read/script.ts';
@@ -13,9 +13,10 @@ const NO_TRANSACTION = /^(?:vacuum\b|(?:create (?:unique )?index|drop index|rein
 const REREADS =
   /^set\s+(?:local\s+|session\s+)?(?:names\s|(?:client_encoding|standard_conforming_strings)\s*(?:=|to))(?!\s*'?(?:utf-?8|on)\b)/i;
 const CREATES_OURS = /^create table (?:\S+ \. )?"?(relaybox_migrations|relaybox_schema_version)\b/;
-/** A heading that no tool takes for a marker, right above what looks like its down script. */
+/** A heading that the reader does not take for a marker, unless its script stands in the comments below it. */
 const DOUBTFUL_DOWN =
-  /^[ \t]*--[- \t]*(?:down|rollback|undo|revert)(?: migration\b.*|[-: \t]*)$\s*(?:drop|alter|delete|truncate|begin)\b/im;
+  /^[ \t]*(?:--|\/\*)[^\w\r\n]*(?:down|rollback|undo|revert)(?:[ \t]+(?:migration|script|section)\b.*|[^\w\r\n]*)$(?![\s\S]*^[-* \t]*(?:drop|alter|delete|update)\b.*;)/im;
+const PLAIN_COMMIT = /^(?:commit|end)(?: work| transaction)?(?: ;)?$/;
 /** Flyway, goose, MyBatis and Liquibase also replace a placeholder inside a string. */
 const FLYWAY = /(?:^|\/)(?:V[\d._]+|R)__[^/]*$/;
 const SUBSTITUTES = /\+goose\s+envsub\s+on|\/\/\s*@undo|liquibase formatted sql/i;
@@ -27,6 +28,15 @@ export function statementsIn(name: string, script: string): Statement[] {
     statementsOf(call).map((step) => ({ ...step, ...(call.ofOtherServer && { ofOtherServer: true }) })),
   );
   const substitutes = FLYWAY.test(name) || SUBSTITUTES.test(script);
+  // The rest of such a file would be left out. Comments nest, so `/* db/*.sql */` never ends.
+  const unclosed = stepsOf(script, { ...psql, finish: (parts) => [...parts] }).find(
+    ({ sql }) => !psql.endsInCode(sql),
+  );
+  if (unclosed)
+    throw refusal(
+      steps.at(-1)?.line ?? unclosed.line,
+      'or a later one begins a comment or a quote that never ends',
+    );
   refuseDownSection(steps);
   for (const step of steps) refuseGuesses(step, substitutes);
   // The test kit also commits for an `\echo`, or for words in a comment. Here that would leave half a file behind.
@@ -64,8 +74,8 @@ function plainControlOf({ sql, line }: Step): 'begin' | 'commit' | undefined {
   const control = controlOf(words);
   if (control === 'rollback')
     throw refusal(line, 'has a ROLLBACK, or prepares a transaction. Remove that transaction, or COMMIT it');
-  if (control === 'commit' && (words.includes('chain') || words.includes('prepared')))
-    throw refusal(line, 'has a COMMIT with options. Write a plain COMMIT');
+  if (control === 'commit' && !PLAIN_COMMIT.test(headOf(sql)))
+    throw refusal(line, 'has a COMMIT with options, or without its semicolon. Write a plain COMMIT');
   return control;
 }
 
@@ -93,9 +103,9 @@ function refuseGuesses({ sql, line }: Step, substitutes: boolean): void {
 
 /** A step ends with the comments that follow it. */
 function refuseDownSection(steps: readonly Step[]): void {
-  for (const [place, step] of steps.entries()) {
-    const end = step.sql.lastIndexOf(';') + 1;
-    const heading = DOUBTFUL_DOWN.exec(step.sql.slice(end) + headOf(steps[place + 1]?.sql ?? ''));
+  for (const step of steps.slice(0, -1)) {
+    const end = [...skim(step.sql, [])].at(-1)?.at ?? step.sql.length;
+    const heading = DOUBTFUL_DOWN.exec(step.sql.slice(end));
     if (!heading) continue;
     throw refusal(
       lineAt(step, end + heading.index),

@@ -49,7 +49,7 @@ export class TableUse {
       if (word === 'create') this.#create(words, at + 1, nesting === 0 && at === 0);
       if (word === 'drop') this.#drop(words, at + 1);
       if (word === 'alter') this.#alter(words, at + 1);
-      if (word === 'into' && words[0] === 'select') this.created.push(nameAt(words, at + 1));
+      if (word === 'into' && words[0] === 'select') this.#selectInto(words, at + 1);
     }
     // A whole string can be a name, as in `format('DROP TABLE %I', 'orders')`.
     if (nesting > 0 && afterName(words, 0) === words.length) this.named.push(nameAt(words, 0));
@@ -71,6 +71,12 @@ export class TableUse {
     append(this.#lasting, table.name, table);
     const parent = words.findIndex((word) => word === 'of' || word === 'inherits');
     if (parent > 0) append(this.#children, nameAt(words, parent + 1).name, table.name);
+  }
+
+  #selectInto(words: readonly string[], start: number): void {
+    const table = nameAt(words, skip(words, start, 'temp temporary unlogged table'));
+    if (words[start] === 'temp' || words[start] === 'temporary') this.temporary.add(table.name);
+    else this.created.push(table);
   }
 
   #drop(words: readonly string[], kind: number): void {

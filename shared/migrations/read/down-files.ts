@@ -22,8 +22,8 @@ const UP = /(?:[-_. ]up)?\.sql$/i;
 
 interface Verdict {
   readonly runs: boolean;
-  /** Why you should check the verdict. */
-  readonly doubt?: 'no up file' | 'guessed';
+  /** Why you should check the verdict. A slight doubt stops a deployment, but is no reason to warn in a test. */
+  readonly doubt?: 'no up file' | 'guessed' | 'slight';
 }
 
 /** Returns a file's code. It is only called where names cannot decide. */
@@ -39,12 +39,12 @@ interface Ups {
 /** Leaves out the down files of a folder, and says which. `names` are relative to it. */
 export function withoutDownFiles(folder: string, names: readonly string[]): string[] {
   const files = verdictsOn(folder, names);
-  const listOf = (runs: boolean, doubt?: Verdict['doubt']): string =>
+  const listOf = (runs: boolean, ...doubts: Verdict['doubt'][]): string =>
     files
-      .filter((file) => file.runs === runs && file.doubt === doubt)
+      .filter((file) => file.runs === runs && doubts.includes(file.doubt))
       .map(({ name }) => name)
       .join(', ');
-  const paired = listOf(false);
+  const paired = listOf(false, undefined, 'slight');
   const alone = listOf(false, 'no up file');
   const guessedDown = listOf(false, 'guessed');
   const guessedUp = listOf(true, 'guessed');
@@ -128,7 +128,7 @@ function withEnding(name: string, ups: readonly string[], read: Read): Verdict {
   // In `5-remove-drill-down.sql`, the word names what the script removes.
   const isSubject = /down/i.test(code) && !partners.some((other) => /down/i.test(other));
   if (isSubject) return { runs: true, doubt: 'guessed' };
-  if (effect === 'removes' && hasPartner) return { runs: false };
+  if (effect === 'removes' && hasPartner) return { runs: false, doubt: 'slight' };
   // A migration can remove things too, as `2-lock-down.sql` does.
   return { runs: !hasPartner, doubt: 'guessed' };
 }
@@ -162,6 +162,6 @@ function sameVersion(name: string, other: string): boolean {
   return versionOf(name) !== undefined && versionOf(name) === versionOf(other);
 }
 
-function versionOf(name: string): string | undefined {
+export function versionOf(name: string): string | undefined {
   return /^[UV]?(\d+(?:[-._]\d+)*)/.exec(posix.basename(name))?.[1];
 }

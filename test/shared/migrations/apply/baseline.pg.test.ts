@@ -63,3 +63,8 @@ test("Relaybox's tables and an extension's do not count", async () => {
   const files = { '1.sql': 'SELECT FROM outbox_messages, other.inbox_messages, units' };
   expect(await db.deploy(files)).toEqual(['1.sql']);
 });
+
+test('a baseline also holds for files that name no table', async () => {
+  const db = await stage(`${TABLES} CREATE VIEW prices AS TABLE orders`);
+  expect(await db.deploy({ '1.sql': 'UPDATE prices SET cents = 0' }, { baseline: '1.sql' })).toEqual([]);
+});

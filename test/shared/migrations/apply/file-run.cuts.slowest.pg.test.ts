@@ -51,7 +51,7 @@ test('a file that runs out of time says to record a run by hand, and then does n
     '030.sql': `SET statement_timeout = 0; ${update} SELECT pg_sleep(4); SELECT pg_sleep(600)`,
   };
   const error = await db.fail(files, { ms: 12_000 });
-  expect(error).toMatch(/ran out of time.*by hand instead, record that/);
+  expect(error).toMatch(/ran out of time.*by hand instead.* record that/);
   await db.sql(update);
   await db.obey(error);
   expect(await db.deploy(files)).toEqual([]);

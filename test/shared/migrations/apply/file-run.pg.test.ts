@@ -35,6 +35,15 @@ describe('a file that fails', () => {
     expect(await db.value(CENTS)).toBe('500');
   });
 
+  test.each([
+    ['SELECT * INTO TEMP orders FROM orders', 'the temporary table orders'],
+    ["SELECT set_config('my.last', (SELECT max(id) FROM orders)::text, false)", 'line 1 computed a setting'],
+  ])('does not go on without the state of: %s', async (start, problem) => {
+    const db = await stage();
+    await db.fail(next(`${start}; COMMIT; SELECT 1/0`));
+    expect(await db.fail(next(`${start}; COMMIT; DELETE FROM orders`))).toContain(problem);
+  });
+
   test('starts a block over that commits inside itself, also as the first file', async () => {
     const db = await stage();
     const block = (by: number) => ({
@@ -91,7 +100,7 @@ describe('the limit on waiting for a lock', () => {
     const db = await stage();
     await db.deploy(SHOP);
     const release = await db.hold('SELECT FROM orders');
-    const deployment = db.deploy(next(`SET lock_timeout = 0; ${ADD_ONE}${NOTE}`));
+    const deployment = db.deploy(next(`SET lock_timeout = 0; PREPARE p AS SELECT; ${ADD_ONE}${NOTE}`));
     await expect.poll(() => db.value(`SELECT count(*) ${WAITING}`)).toBe('1');
     expect(await db.value(CENTS)).toBe('500');
     await release();
