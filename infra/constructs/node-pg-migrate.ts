@@ -26,11 +26,18 @@ export function refuseMisreadFolder(entry: string, folder: string): void {
 
 function runsWholeFolder(code: string, folder: string): boolean {
   if (!code.includes('"node-pg-migrate"') || FILTER.test(code)) return false;
-  // Each place where the folder's name stands in a path, with the code that follows it.
-  const uses = code.split(new RegExp(`["'\`/]${folder.replace(/\W/g, '\\$&')}(?=["'\`/])`)).slice(1);
-  const endsPath = /^\/?["'`](?!\+|,["'`]|,\w+\))/;
-  const isExtended = /\b(?:join|resolve)\d*\((?!__dirname\b)\w+,|\$\{(?!__dirname\b)\w+\}\//;
-  return uses.length > 0 && uses.every((rest) => endsPath.test(rest)) && !isExtended.test(code);
+  const name = `${folder.replace(/\W/g, '\\$&')}/?`;
+  const here = String.raw`(?:__dirname|import\.meta\.dirname)`;
+  const spellings = [
+    String.raw`\x60\$\{${here}\}/${name}\x60`,
+    String.raw`${here}\+"/${name}"`,
+    String.raw`[\w.]+\(${here},"[./]*${name}"\)`,
+    String.raw`"(?:\./)?${name}"`,
+  ];
+  const path = `(?:${spellings.join('|')})[,;}]`;
+  // The option `dir` must be exactly that path, or a variable that holds it.
+  const variable = /[{,]dir:(\w+)[,}]/.exec(code)?.[1] ?? /[{,](dir)[,}]/.exec(code)?.[1];
+  return new RegExp(variable ? `\\b${variable}=${path}` : `[{,]dir:${path}`).test(code);
 }
 
 function problemOf(folder: string): string | undefined {

@@ -18,6 +18,11 @@ function check(files: Files, source = PASTED): void {
 test.each<[RegExp, Files, string?]>([
   [/1.down.sql undoes a migration/, PAIR],
   [/1.down.sql undoes/, PAIR, "export { handler } from './pasted.ts'; // no ignorePattern"],
+  [
+    /down.sql undoes/,
+    PAIR,
+    `const place = path.join(__dirname, 'migrations');${PASTED.replace(/`.*`/, 'place')}`,
+  ],
   [/1.sql has a down section/, { '1.sql': `-- migrate:up\n${UP}-- migrate:down\n${DOWN}` }],
   [/1.sql has a down/, { '1.sql': `${UP}-- Down Migration\n${DOWN}` }],
   [/migration.sql would not run/, { '1/migration.sql': UP, 'migration_lock.toml': '' }],
@@ -33,6 +38,11 @@ test.each<[string, Files, string?]>([
   ['empty down scripts', { '1.up.sql': `-- migrate:up\n${UP}-- migrate:down\n`, '1.down.sql': '-- none' }],
   ['a filter', PAIR, PASTED.replace('count: 1', "count: 1, ignorePattern: '.*down.sql'")],
   ['a subfolder as its dir', { 'pg/1.sql': UP }, PASTED.replace('/migrations`', '/migrations/pg`')],
+  ['a computed dir', { 'pg/1.sql': UP }, PASTED.replace('/migrations`', '/migrations` + process.env.PART')],
+  [
+    'a name that only ends in down',
+    { '1_orders.sql': UP, '1_lock-down.sql': 'REVOKE ALL ON orders FROM PUBLIC' },
+  ],
   ['another tool', PAIR, PASTED.replace('node-pg-migrate', 'other')],
 ])('a function still deploys with %s', (_, files, source) => {
   expect(() => check(files, source)).not.toThrow();
