@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { UsageError } from '../shared/core/errors.ts';
 import type { App } from './app.ts';
-import { differOnlyInCode, SavedCode } from './assembly/saved-code.ts';
+import { differOnlyInCode, loadsOtherCode, SavedCode } from './assembly/saved-code.ts';
 import { Cleanup } from './cleanup.ts';
 import type { LocalSystem } from './system.ts';
 
@@ -17,7 +17,7 @@ export interface LiveAppOptions {
 export type Start = (cleanup: Cleanup, app: App) => Promise<LocalSystem>;
 
 const RELOAD_FAILED =
-  'The reload failed, so the previous version runs again. Your data is kept. Fix the cause, and run `npx cdk synth` to reload.';
+  'The reload failed, so the previous version runs again, with the code that you have saved. Your data is kept, and so is each migration that has run. To try again, run `npx cdk synth -q`.';
 /** An editor writes a file in several steps, and the watcher reports only the first that it sees within 50 ms. */
 const SAVE_MS = 60;
 /** A restart waits this long for the requests under way, which is API Gateway's limit. */
@@ -84,6 +84,7 @@ export class LiveApp {
       const app = await this.#code.afterSynth(next, this.system?.app);
       if (restarts || !this.system) return await this.#restart(app);
       this.#replaceCode(app);
+      for (const spec of app.functions.filter(loadsOtherCode)) this.system.host.replaceCode(spec);
       return this.system;
     });
   }

@@ -37,5 +37,9 @@ async function obey(system: LocalSystem, line: string): Promise<unknown> {
     .filter((each) => `${line} `.startsWith(`${each} `))
     .sort((a, b) => b.length - a.length);
   if (type !== undefined && !system.host.has(type)) return await giveMessage(system, type, after(type));
-  return await system.host.invoke(word, JSON.parse(after(word)));
+  if (system.host.has(word)) return await system.host.invoke(word, JSON.parse(after(word)));
+  const names = [...messageTypesOf(system.app), ...system.app.functions.map(({ name }) => name)];
+  throw new Error(
+    `There is no function named ${word}, and no such message type. Choose one of: ${names.join(', ')}`,
+  );
 }

@@ -34,7 +34,7 @@ export function announceSqlChanges(
     const advice =
       isAmong(atStart) && !isAmong(folders)
         ? 'Files of --migrations run only at the start, so start this command again to apply it.'
-        : 'To apply a migration once it is complete, run `npx cdk synth`, or save a source file.';
+        : 'To apply a migration once it is complete, run `npx cdk synth -q`. Do that before you save code that needs it.';
     say(`${relative('.', file)} changed. ${advice}`);
   }
   return watchFiles(cleanup, roots, { ignored, onChange, say });

@@ -100,3 +100,9 @@ export function differOnlyInCode(one: App, other: App): boolean {
   };
   return shapeOf(one) === shapeOf(other);
 }
+
+/** True for a function with a layer or an external module. On a laptop, that code may be the file that was saved. */
+export function loadsOtherCode({ asset, recipe }: FunctionSpec): boolean {
+  const external = recipe?.bundling.externalModules ?? [];
+  return asset === undefined || external.some((name) => !name.startsWith('@aws-sdk/'));
+}

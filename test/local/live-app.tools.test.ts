@@ -51,6 +51,7 @@ test.each(series.map((steps) => [steps]))('the last save that bundled runs, in s
         name,
         entry: join(asset, 'index.mjs'),
         recipe,
+        asset: { folder: asset, cpu: 'x64' },
         env: { STACK },
         timeoutMs: LONG_MS,
         cold: true,

@@ -51,3 +51,17 @@ test('a save runs before the synth ends, in its own function alone, and a restar
   expect(await app.invoke('Api')).toMatchObject({ version: 2 });
   await app.stop();
 });
+
+test("a saved module outside a function's bundle runs after the synth", async () => {
+  const app = await laptop({
+    'app.mjs': appOf(`fn(stack, 'Api', 'api.ts', { externalModules: ['*/layer.mjs'] })
+      .addLayers(lambda.LayerVersion.fromLayerVersionArn(stack, 'Layer', 'arn:aws:lambda:us-east-1:111122223333:layer:a:1'))`),
+    'api.ts': "export { handler } from '../../layer.mjs';",
+    'layer.mjs': 'export const handler = async () => 1;',
+  });
+  expect(await app.invoke('Api')).toBe(1);
+  app.save('layer.mjs', 'export const handler = async () => 2;');
+  await app.says(/Reloaded/);
+  expect(await app.invoke('Api')).toBe(2);
+  await app.stop();
+});
