@@ -68,9 +68,18 @@ export const acceptedInApi: Accepted = {
     [/ defineMessages is gone or/, GENERIC],
     [/ TestRelaybox refuses/, ONLY_TYPE],
   ],
-  '0.8.0': [[/ defineMessages is gone or/, GENERIC]],
-  '0.9.0': [[/ defineMessages is gone or/, GENERIC]],
-  '0.10.0': [[/ defineMessages is gone or/, GENERIC]],
+  '0.8.0': [
+    [/ defineMessages is gone or/, GENERIC],
+    [/ TestRelaybox refuses/, ONLY_TYPE],
+  ],
+  '0.9.0': [
+    [/ defineMessages is gone or/, GENERIC],
+    [/ TestRelaybox refuses/, ONLY_TYPE],
+  ],
+  '0.10.0': [
+    [/ defineMessages is gone or/, GENERIC],
+    [/ TestRelaybox refuses/, ONLY_TYPE],
+  ],
 };
 
 export const acceptedInCli: Accepted = {
