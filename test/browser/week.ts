@@ -127,11 +127,11 @@ async function addOrder(db: EngineDatabase): Promise<void> {
     ...ended('payment.requested', 284, 329),
     destination: 'payments',
   });
-  const retried = { external_message_id: requested, retry_count: 2, due_at_utc: at(18_400) };
+  const retried = { external_message_id: requested, retry_count: 2, attempt_due_at_utc: at(18_400) };
   for (const columns of [
-    { ...ended('order.placed', 176, 284), external_message_id: placed, started_at_utc: at(205) },
-    { ...ended('payment.requested', 411, 18_917), ...retried, started_at_utc: at(18_461) },
-    { ...ended('invoice.create', 18_917, 22_300), started_at_utc: at(18_975) },
+    { ...ended('order.placed', 176, 284), external_message_id: placed, attempt_started_at_utc: at(205) },
+    { ...ended('payment.requested', 411, 18_917), ...retried, attempt_started_at_utc: at(18_461) },
+    { ...ended('invoice.create', 18_917, 22_300), attempt_started_at_utc: at(18_975) },
     {
       ...order,
       message_type: 'email.send',

@@ -98,8 +98,8 @@ FROM (SELECT pg_catalog.count(*) AS marked FROM done) AS d${keyed ? ' LEFT JOIN 
 function markSql(names: Names, id: string, token: string, runMs: string): string {
   return `
 UPDATE ${names.inbox} AS i SET state = ${PROCESSED}, processed_at_utc = clock_timestamp(), ${refundAttempt}, ${endLease},
-  next_attempt_at_utc = NULL, lost_leases = 0, last_error = NULL, due_at_utc = i.next_attempt_at_utc, timed_replays = i.replays,
-  started_at_utc = clock_timestamp() - ${runMs}::float8 * interval '1 millisecond'
+  next_attempt_at_utc = NULL, lost_leases = 0, last_error = NULL, attempt_due_at_utc = i.next_attempt_at_utc, timed_replays = i.replays,
+  attempt_started_at_utc = clock_timestamp() - ${runMs}::float8 * interval '1 millisecond'
 WHERE ${fence(id, token)}`;
 }
 

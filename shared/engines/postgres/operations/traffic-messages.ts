@@ -19,7 +19,7 @@ function stepOf(column: string, seconds: string): string {
   return `floor(date_part('epoch', ${column}) / ${seconds})::bigint * ${seconds} * 1000`;
 }
 
-const isTimed = `m.state = ${PROCESSED} AND m.started_at_utc IS NOT NULL AND m.timed_replays IS NOT DISTINCT FROM m.replays`;
+const isTimed = `m.state = ${PROCESSED} AND m.attempt_started_at_utc IS NOT NULL AND m.timed_replays IS NOT DISTINCT FROM m.replays`;
 const wasSentAgain = "coalesce(m.headers ? 'relaybox-replay', false)";
 
 /**
@@ -34,9 +34,9 @@ const attempt = {
     replayed: wasSentAgain,
   },
   inbox: {
-    due: `CASE WHEN ${isTimed} AND (m.due_at_utc IS NOT NULL OR m.attempts IS NULL OR m.retry_count > 0)
-      THEN greatest(m.created_at_utc, m.due_at_utc) END`,
-    started: `CASE WHEN ${isTimed} THEN m.started_at_utc END`,
+    due: `CASE WHEN ${isTimed} AND (m.attempt_due_at_utc IS NOT NULL OR m.attempts IS NULL OR m.retry_count > 0)
+      THEN greatest(m.created_at_utc, m.attempt_due_at_utc) END`,
+    started: `CASE WHEN ${isTimed} THEN m.attempt_started_at_utc END`,
     replayed: 'm.replays > 0',
   },
 };

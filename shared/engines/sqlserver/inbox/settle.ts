@@ -23,8 +23,8 @@ const refundAttempt = '[RetryCount] = CASE WHEN i.[RetryCount] > 0 THEN i.[Retry
 
 function processed(runMs: string): string {
   return `[State] = 2, [ProcessedAtUtc] = ${now}, ${refundAttempt}, ${endLease},
-  [NextAttemptAtUtc] = NULL, [LostLeases] = 0, [LastError] = NULL, [DueAtUtc] = i.[NextAttemptAtUtc], [TimedReplays] = i.[Replays],
-  [StartedAtUtc] = DATEADD(millisecond, -CONVERT(INT, ${runMs}), ${now})`;
+  [NextAttemptAtUtc] = NULL, [LostLeases] = 0, [LastError] = NULL, [AttemptDueAtUtc] = i.[NextAttemptAtUtc], [TimedReplays] = i.[Replays],
+  [AttemptStartedAtUtc] = DATEADD(millisecond, -CONVERT(INT, ${runMs}), ${now})`;
 }
 
 /** Marks messages Processed in their handler's transaction, and moves their keys on. */

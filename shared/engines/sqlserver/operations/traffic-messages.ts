@@ -23,7 +23,7 @@ function stepOf(column: string, seconds: string): string {
 }
 
 const isTimed =
-  'm.[State] = 2 AND m.[StartedAtUtc] IS NOT NULL AND ISNULL(m.[TimedReplays], 0) = ISNULL(m.[Replays], 0)';
+  'm.[State] = 2 AND m.[AttemptStartedAtUtc] IS NOT NULL AND ISNULL(m.[TimedReplays], 0) = ISNULL(m.[Replays], 0)';
 const resends = `JSON_VALUE(${headersObject('m')}, '$."relaybox-replay"')`;
 const notBeforeCreation = (due: string) => `IIF(${due} > m.[CreatedAtUtc], ${due}, m.[CreatedAtUtc])`;
 
@@ -39,9 +39,9 @@ const attempt = {
     replayed: `${resends} IS NOT NULL`,
   },
   inbox: {
-    due: `CASE WHEN ${isTimed} AND (m.[DueAtUtc] IS NOT NULL OR m.[Attempts] IS NULL OR m.[RetryCount] > 0)
-      THEN ${notBeforeCreation('m.[DueAtUtc]')} END`,
-    started: `CASE WHEN ${isTimed} THEN m.[StartedAtUtc] END`,
+    due: `CASE WHEN ${isTimed} AND (m.[AttemptDueAtUtc] IS NOT NULL OR m.[Attempts] IS NULL OR m.[RetryCount] > 0)
+      THEN ${notBeforeCreation('m.[AttemptDueAtUtc]')} END`,
+    started: `CASE WHEN ${isTimed} THEN m.[AttemptStartedAtUtc] END`,
     replayed: 'm.[Replays] > 0',
   },
 };

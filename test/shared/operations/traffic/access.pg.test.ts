@@ -12,7 +12,7 @@ afterEach(closeConnections);
 
 const login = `traffic_${process.pid}`;
 const BEFORE_THE_MIGRATION = `DROP TABLE relaybox_traffic; DELETE FROM relaybox_schema_version WHERE version = 15;
-  ALTER TABLE inbox_messages DROP due_at_utc, DROP started_at_utc, DROP timed_replays;`;
+  ALTER TABLE inbox_messages DROP attempt_due_at_utc, DROP attempt_started_at_utc, DROP timed_replays;`;
 
 /** A maintain function with the printed grants, on a database that `change` has then changed. */
 async function deployed(change: string) {

@@ -103,7 +103,7 @@ describe('counts', () => {
     const created_at_utc = ago(9000);
     await db.insert(
       'inbox',
-      handled(100, { created_at_utc, due_at_utc: ago(400), started_at_utc: ago(200) }),
+      handled(100, { created_at_utc, attempt_due_at_utc: ago(400), attempt_started_at_utc: ago(200) }),
     );
     await db.insert('outbox', {
       state: 2,

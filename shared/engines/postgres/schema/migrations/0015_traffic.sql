@@ -4,9 +4,9 @@
 -- When the attempt that succeeded was due, if not at once, and when it began. They count only while `timed_replays` equals
 -- `replays`. So a replay forgets them, also if an earlier release runs it.
 ALTER TABLE {{inbox}}
-  ADD COLUMN IF NOT EXISTS due_at_utc     timestamptz NULL,
-  ADD COLUMN IF NOT EXISTS started_at_utc timestamptz NULL,
-  ADD COLUMN IF NOT EXISTS timed_replays  integer     NULL;
+  ADD COLUMN IF NOT EXISTS attempt_due_at_utc     timestamptz NULL,
+  ADD COLUMN IF NOT EXISTS attempt_started_at_utc timestamptz NULL,
+  ADD COLUMN IF NOT EXISTS timed_replays          integer     NULL;
 
 -- step: traffic
 -- A lane's sums for the `step` seconds from `at_ms`, if anything happened in them. Only maintain writes here.

@@ -3,8 +3,8 @@
 -- step: inbox times
 -- When the attempt that succeeded was due, if not at once, and when it began. They count only while TimedReplays equals
 -- Replays. So a replay forgets them, also if an earlier release runs it.
-IF COL_LENGTH({{inbox_literal}}, N'DueAtUtc') IS NULL ALTER TABLE {{inbox}} ADD [DueAtUtc] DATETIMEOFFSET NULL;
-IF COL_LENGTH({{inbox_literal}}, N'StartedAtUtc') IS NULL ALTER TABLE {{inbox}} ADD [StartedAtUtc] DATETIMEOFFSET NULL;
+IF COL_LENGTH({{inbox_literal}}, N'AttemptDueAtUtc') IS NULL ALTER TABLE {{inbox}} ADD [AttemptDueAtUtc] DATETIMEOFFSET NULL;
+IF COL_LENGTH({{inbox_literal}}, N'AttemptStartedAtUtc') IS NULL ALTER TABLE {{inbox}} ADD [AttemptStartedAtUtc] DATETIMEOFFSET NULL;
 IF COL_LENGTH({{inbox_literal}}, N'TimedReplays') IS NULL ALTER TABLE {{inbox}} ADD [TimedReplays] INT NULL;
 
 -- step: traffic

@@ -17,7 +17,7 @@ const statements = [...sent, ...routines, { by: 'record a step', text: recordSql
 
 const ofNewOutboxRow = 'LockedUntilUtc ProcessedAtUtc LastError BlocksKey ErasedAtUtc';
 const ofInboxCopy =
-  'LockedUntilUtc LockToken LostLeases FinalAttempt BlocksKey Identity LaneDigest KeyDigest Replays ErasedAtUtc DueAtUtc StartedAtUtc TimedReplays';
+  'LockedUntilUtc LockToken LostLeases FinalAttempt BlocksKey Identity LaneDigest KeyDigest Replays ErasedAtUtc AttemptDueAtUtc AttemptStartedAtUtc TimedReplays';
 /** What each INSERT of a message may leave out: columns that are computed, have a default, or are written later. */
 const leftOut = new Map<string, Record<string, string>>([
   [
