@@ -107,7 +107,11 @@ export class Aws {
   async deadLetterQueueOf(QueueUrl: string): Promise<string> {
     const command = new GetQueueAttributesCommand({ QueueUrl, AttributeNames: ['RedrivePolicy'] });
     const { Attributes } = await this.#sqs.send(command, { abortSignal: duringStep() });
-    return await this.queueUrl(JSON.parse(Attributes?.RedrivePolicy ?? '').deadLetterTargetArn.split(':').at(-1));
+    return await this.queueUrl(
+      JSON.parse(Attributes?.RedrivePolicy ?? '')
+        .deadLetterTargetArn.split(':')
+        .at(-1),
+    );
   }
 
   async queueUrl(QueueName: string): Promise<string> {

@@ -21,7 +21,10 @@ const ownMeta: Plugin = {
   name: 'own-meta',
   setup(bundler) {
     // There, these words are strings for other bundles.
-    bundler.onLoad({ filter: /[\\/]bundling\.ts$/ }, ({ path }) => ({ loader: 'ts', contents: readFileSync(path) }));
+    bundler.onLoad({ filter: /[\\/]bundling\.ts$/ }, ({ path }) => ({
+      loader: 'ts',
+      contents: readFileSync(path),
+    }));
     bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => ({
       loader: 'ts',
       contents: readFileSync(path, 'utf8')
