@@ -56,7 +56,7 @@ export function expectations(steps: readonly Step[]): Expectation[] {
 function procedures(steps: readonly Step[]): Expectation[] {
   const latest = new Map(steps.map(({ text }) => [PROCEDURE.exec(text)?.[1]?.replaceAll("''", "'"), text]));
   return [...latest].flatMap(([name, text]) =>
-    name === undefined ? [] : [lostProcedure(name, text), otherHints(name, text)],
+    name === undefined ? [] : [lostProcedure(name, text), ...unwantedHints(name, text)],
   );
 }
 
@@ -69,16 +69,21 @@ function lostProcedure(name: string, step: string): Expectation {
   };
 }
 
-/** A procedure keeps the hints that it was installed with. A login without VIEW DEFINITION reads NULL, and finds no drift. */
-function otherHints(name: string, step: string): Expectation {
-  const wanted = step.includes(SEEK_HINT);
-  return {
-    when: `OBJECT_DEFINITION(OBJECT_ID(${literal(name)})) ${wanted ? 'NOT LIKE' : 'LIKE'} N'%${SEEK_HINT}%'`,
-    what: `The procedure ${name} was installed with ${wanted ? 'planHints "off"' : 'plan hints, but planHints is "off"'}`,
-    repair: [step],
-    severity: 'warning',
-    todo: 'Run "relaybox migrate" with --plan-hints set to the level that your functions use.',
-  };
+/**
+ * A procedure keeps the hints that it was installed with. A login without VIEW DEFINITION reads NULL, and finds no drift.
+ * Hints are never put back, or a migration without the flag would break a server that finds no plan with them.
+ */
+function unwantedHints(name: string, step: string): Expectation[] {
+  if (step.includes(SEEK_HINT)) return [];
+  return [
+    {
+      when: `OBJECT_DEFINITION(OBJECT_ID(${literal(name)})) LIKE N'%${SEEK_HINT}%'`,
+      what: `The procedure ${name} was installed with plan hints, but planHints is "off"`,
+      repair: [step],
+      severity: 'warning',
+      todo: 'Run "relaybox migrate --plan-hints off".',
+    },
+  ];
 }
 
 function lostKey(table: string, body: string): Expectation[] {

@@ -25,20 +25,19 @@ test('a dropped procedure is made again by its own step', () => {
   });
 });
 
-test.each([
-  ['off', ") LIKE N'%FORCESEEK%'", false],
-  ['index', ") NOT LIKE N'%FORCESEEK%'", true],
-  ['strict', ") NOT LIKE N'%FORCESEEK%'", true],
-] as const)(
-  'planHints %s replaces each procedure that was installed with other hints',
-  (planHints, test, hinted) => {
-    const expected = expectations(migrationSteps(sqlServerNames({ planHints })));
-    const found = expected.filter(({ when }) => when.endsWith(test));
-    expect(found.map(({ repair }) => /FORCESEEK|LOOP JOIN/.test(String(repair)))).toEqual(
-      Array(PROCEDURES).fill(hinted),
-    );
-  },
-);
+const aboutHints = (planHints: 'off' | 'index' | 'strict') =>
+  expectations(migrationSteps(sqlServerNames({ planHints }))).filter(({ when }) =>
+    when.includes('FORCESEEK'),
+  );
+
+test('planHints off replaces each procedure that was installed with hints', () => {
+  const hinted = aboutHints('off').map(({ repair }) => /FORCESEEK|LOOP JOIN/.test(String(repair)));
+  expect(hinted).toEqual(Array(PROCEDURES).fill(false));
+});
+
+test.each(['index', 'strict'] as const)('planHints %s leaves a procedure without hints as it is', (level) => {
+  expect(aboutHints(level)).toEqual([]);
+});
 
 test('a lost key is made again with its columns and options', () => {
   expect(about('[InboxReceipts] is missing its')?.repair).toEqual([
