@@ -45,7 +45,7 @@ export function subscribersOf(templates: Templates, to: Destination): Resource[]
     .filter((rule) => rule.read('State') !== 'DISABLED' && rule.list('Targets').length > 0);
 }
 
-export function* alarmsToTopic(templates: Templates, alarms: IConstruct, topic: sns.ITopic) {
+export function* topicGates(templates: Templates, alarms: IConstruct, topic: sns.ITopic) {
   const request = { principal: 'cloudwatch.amazonaws.com', actions: [ACTIONS.sns], source: alarms };
   const gate = arrow('CloudWatch', pathOf(topic), request);
   const defined = templates.of(topic);

@@ -9,11 +9,11 @@ export function digestOfList(...parts: readonly string[]): Buffer {
 export const CONSUMER_WORKERS = 'sqs-consumer:';
 
 /** How an `sqsConsumer`'s name in the table of workers begins. A digest compares exactly in any collation. */
-export function consumerWorker(consumer: string): string {
+export function workerPrefixOf(consumer: string): string {
   return `${CONSUMER_WORKERS}${digestOfList(consumer).toString('hex')}`;
 }
 
 /** The whole name. It ends with as much of the consumer's name as surely fits the column, for operators to read. */
 export function namedConsumerWorker(consumer: string): string {
-  return `${consumerWorker(consumer)}:${storable(consumer, 60)}`;
+  return `${workerPrefixOf(consumer)}:${storable(consumer, 60)}`;
 }

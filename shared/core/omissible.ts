@@ -5,7 +5,10 @@
  */
 export type Omissible<Members> = Partial<Members> & Defined<Partial<Members>>;
 
-/** The compiler adds `undefined` to an optional member unless its type mentions `void`. The second case has no value. */
+/**
+ * The compiler adds `undefined` to an optional member unless its type mentions `void`. No value is both `void` and an
+ * object, so mentioning it in this way allows nothing new.
+ */
 type Defined<Members> = {
   // biome-ignore lint/suspicious/noConfusingVoidType: `undefined` would be what the program reads
   [Name in keyof Members]: NonNullable<unknown> | (void & { readonly absent: true });

@@ -5,7 +5,7 @@ import { callable, fields, optional, text } from '../core/input.ts';
 import { warnOnce } from '../core/warn.ts';
 import { type Catalogue, definitionOf } from './catalogue.ts';
 import type { NewMessage, OutboxRow } from './message.ts';
-import { unmarked } from './text-payload.ts';
+import { unwrapText } from './text-payload.ts';
 import { unknownName } from './validate.ts';
 
 /** Checks a `schema` option. A Standard Schema may be a function, as ArkType's are. */
@@ -28,7 +28,7 @@ export function checkMessage(messages: Catalogue, message: NewMessage): Promise<
   const { destination = message.destination } = definition;
   if ((message.destination ?? destination) !== destination)
     throw unknownName('destination', message.destination, [destination]);
-  const result = definition.schema['~standard'].validate(unmarked(message.payload));
+  const result = definition.schema['~standard'].validate(unwrapText(message.payload));
   if ('then' in result) return Promise.resolve(result).then((settled) => refuseIssues(settled, message));
   refuseIssues(result, message);
   return undefined;
@@ -41,7 +41,7 @@ function refuseIssues({ issues }: StandardSchemaV1.Result<unknown>, message: New
   throw new MessageRefused(
     field,
     `valid according to the schema for ${message.messageType}`,
-    `not${also}${expectation(issues)}${arrival(issues, unmarked(message.payload))}`,
+    `not${also}${expectation(issues)}${arrival(issues, unwrapText(message.payload))}`,
   );
 }
 

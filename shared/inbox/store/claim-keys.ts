@@ -37,7 +37,7 @@ export class KeyClaimer {
   readonly #engine: KeyStatements;
   /**
    * The most keys to lease at once. A key whose head the claim cannot take, as beside one that must run alone, is leased
-   * and given back for nothing. After that has happened, claims start with what was taken, and double it.
+   * and given back for nothing. After that, the limit drops to the number that the claim took, and then doubles.
    */
   #step = Infinity;
   /** Due keys that were locked at the last look. Overlapping adds can keep a key locked without a gap. */

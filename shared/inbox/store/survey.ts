@@ -59,7 +59,7 @@ function byType(rows: readonly DriverRow[]): Map<unknown, DriverRow> {
   return new Map(rows.map((row) => [row['message_type'], row]));
 }
 
-/** Operators read a type's rate from its start log, which the worker writes before a claim. */
+/** Whether the lane's row has this worker's policy and rate. Operators read the rate from the row's start log. */
 function isUpToDate({ rate }: SurveyedType, row: DriverRow | undefined): boolean {
   if (row === undefined || isTrue(row['other_policy'])) return false;
   const log = parseObject(textOrNull(row['start_log']) ?? '');

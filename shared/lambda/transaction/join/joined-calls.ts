@@ -16,7 +16,7 @@ export class JoinedCalls {
   readonly #scope: Scope;
   /** For each parent, the end of its latest call. The entry goes when no call of that parent is left. */
   readonly #latest = new Map<object, Promise<void>>();
-  /** The ends of the unfinished calls that have had to wait, and of those that began while such a call was unfinished. */
+  /** The calls that `catchUp` waits for. Each had to wait for its turn, or began beside one that had to. */
   readonly #delayed = new Set<Promise<void>>();
   /** Resolves to false at the time limit, or when the transaction has ended. */
   readonly #over = Promise.withResolvers<false>();
