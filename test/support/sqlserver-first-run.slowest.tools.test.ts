@@ -31,11 +31,7 @@ it('the first run passes no check on a server that does nothing, reports each, a
 
   const report = readFileSync(join(folder, 'report.md'), 'utf8');
   expect(outcomes).not.toContain('as expected');
-  expect(report.match(/^.*"error":.*$/gm)).toEqual([
-    expect.stringContaining('"number":8622'),
-    // The check of traffic cannot begin without the server's time.
-    expect.stringContaining('no row'),
-  ]);
+  expect(report.match(/^.*"error":.*$/gm)).toEqual([expect.stringContaining('"number":8622')]);
   expect(report).not.toContain('hunter2');
   const compiled = server.requests.filter((_, at) =>
     server.requests[at - 1]?.includes('SET SHOWPLAN_XML ON'),
