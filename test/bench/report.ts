@@ -75,10 +75,12 @@ export interface BurstResult {
 
 export type BurstRow = Burst & BurstResult;
 
-/** A contender's medians in a backlog. */
+/** A contender in a backlog. The rates are those of the round whose ratio is the median. */
 export interface RaceRow extends Speed {
   readonly work: string;
   readonly name: string;
+  /** Relaybox's rate in the same round. */
+  readonly oursPerSecond: number;
   /** Relaybox's rate, divided by this contender's. */
   readonly ratio: number;
 }
@@ -211,28 +213,30 @@ function goalRow({ name, value, is, goal, met }: Goal): string {
 
 /** The README's table. The first group of batches writes each with one statement. */
 function headlines(races: readonly RaceRow[]): string[] {
-  const rate = (name: string, batched: boolean): string => {
+  const rates = (name: string, batched: boolean): string => {
     const row = races.find((each) => each.name === name && (each.work !== SINGLE) === batched);
-    return shown((row ?? assert.fail(name)).perSecond);
+    const { perSecond, oursPerSecond } = row ?? assert.fail(name);
+    return `${shown(perSecond)} | ${shown(oursPerSecond)}`;
   };
   return [
-    '| Messages a second | Single messages | Batches of 50, in one statement |',
+    '| Job queue | Its rate | Relaybox, in the same round |',
     '| --- | --: | --: |',
-    `| Relaybox | ${rate('`inboxHandler`', false)} | ${rate('`inboxBatchHandler`', true)} |`,
-    `| pg-boss | ${rate(PG_BOSS, false)} | ${rate(PG_BOSS, true)} |`,
-    `| graphile-worker, in a transaction that you write | ${rate(GRAPHILE, false)} | |`,
-    `| graphile-worker, if a crash may repeat a write | ${rate(GRAPHILE_TWICE, false)} | |`,
+    `| pg-boss | ${rates(PG_BOSS, false)} |`,
+    `| pg-boss, batches of 50 in one statement | ${rates(PG_BOSS, true)} |`,
+    `| graphile-worker, in a transaction that you write | ${rates(GRAPHILE, false)} |`,
+    `| graphile-worker, if a crash may repeat a write | ${rates(GRAPHILE_TWICE, false)} |`,
   ];
 }
 
 function raceTable(races: readonly RaceRow[]): string[] {
-  const rows = races.map(({ work, name, ratio, trips, perSecond }, n) => {
-    const [group, against] = races[n - 1]?.work === work ? ['', ratio.toFixed(2)] : [work, ''];
-    return `| ${group} | ${name} | ${against} | ${trips.toFixed(2)} | ${shown(perSecond)} |`;
+  const rows = races.map(({ work, name, ratio, trips, perSecond, oursPerSecond }, n) => {
+    const [group, against, ours] =
+      races[n - 1]?.work === work ? ['', ratio.toFixed(2), shown(oursPerSecond)] : [work, '', ''];
+    return `| ${group} | ${name} | ${against} | ${trips.toFixed(2)} | ${shown(perSecond)} | ${ours} |`;
   });
   const head =
-    "| Work | Worker | Relaybox's rate ÷ this rate | Round trips for each message | Messages a second |";
-  return [head, '|---|---|--:|--:|--:|', ...rows];
+    "| Work | Worker | Relaybox's rate ÷ this rate | Round trips for each message | Messages a second | Relaybox, in the same round |";
+  return [head, '|---|---|--:|--:|--:|--:|', ...rows];
 }
 
 /** Relaybox's median, divided by the peer's. Relaybox has the first row of each network. */

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import pg from 'pg';
 import type { Counts } from '../../scripts/cost/counts.ts';
 import type { Burden, BurstRow, ColdRow, Latency, RaceRow, Speed, Table } from './report.ts';
@@ -95,6 +96,14 @@ export function p99(samples: readonly number[]): number {
 /** The median of the round-by-round ratios, so that one bad round does not decide. */
 export function ratio(of: readonly number[], to: readonly number[]): number {
   return median(of.map((value, round) => value / (to[round] ?? Number.NaN)));
+}
+
+/** Both samples of the round whose ratio is the median, so that a reader who divides them gets that ratio. */
+export function medianRound(of: readonly number[], to: readonly number[]): readonly [number, number] {
+  const rounds = of.map((value, round) => [value, to[round] ?? Number.NaN] as const);
+  // A contender's ratio to itself is 1 in every round, so the samples decide then.
+  rounds.sort(([a, b], [c, d]) => a / b - c / d || a - c);
+  return rounds[(rounds.length - 1) / 2] ?? assert.fail('Only an odd number of rounds has a median round.');
 }
 
 /** How long `work` takes. */
