@@ -60,7 +60,7 @@ test('an id that has left the outbox is added again, and the inbox drops it', as
 test.each(['waits', 'is due', 'was sent', 'was deleted'])(
   'a cart gets one reminder, if it is postponed when the first %s',
   async (state) => {
-    const { handler: remind } = await import(`${extract('../producing')}/remind.ts`);
+    const { handler: remind } = await import(`${extract('../recipes/cancel-a-message')}/remind.ts`);
     const handle = vi.fn();
     const deliver = () =>
       box.runUntilIdle({ handlers: [inboxHandler({ messageType: 'cart.reminder' }, handle)] });

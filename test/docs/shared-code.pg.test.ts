@@ -33,7 +33,7 @@ test('the shared refund commits alone from an API, and with the mark from a hand
 });
 
 test("the batch's loop keeps every message that it adds, although one nested transaction rolls back", async () => {
-  const { handler } = await import(`${extract('handle-once')}/batch-loop.ts`);
+  const { handler } = await import(`${extract('../special-cases')}/batch-loop.ts`);
   const placed = (id: string) => ({ source: 's', id, messageType: 'order.placed', payload: { orderId: id } });
   await withTransaction(({ inbox }) => inbox.add(['a', 'b', 'c'].map(placed)));
   await box.runUntilIdle({ handlers: [handler] });
