@@ -1,6 +1,7 @@
 /** Everyday questions, each answered from the overview with at most two clicks, or one text. */
 import type { Page } from 'playwright-core';
 import { afterAll, expect, it } from 'vitest';
+import { TREND_SECONDS } from '../../shared/operations/wording/time-to-clear.ts';
 import { startConsoleProcess } from '../support/console.ts';
 import { engine } from '../support/engine/engine.ts';
 import { button, enter, inspect, link, lookUp, pictured, see, tabTo, watchedBrowser } from './browser.ts';
@@ -13,7 +14,7 @@ afterAll(async () => {
   await running.stop();
   await db.drop();
 });
-await busyWeek(db);
+const recordedAt = await busyWeek(db);
 
 async function overview(): Promise<Page> {
   const page = await browser.newPage();
@@ -24,9 +25,15 @@ async function overview(): Promise<Page> {
 const chart = (page: Page, name: string) =>
   page.locator('.chart', { has: page.getByRole('heading', { name }) });
 
-// This comes first, because no maintain function keeps the backlog's samples fresh.
 it('is it flowing as much as yesterday, and will the backlog clear?', async () => {
-  const page = await overview();
+  const page = await browser.newPage();
+  // No maintain function adds samples, and old ones give no forecast. So the forecast's clock stands still.
+  await page.route('**/requests', async (route) => {
+    if (route.request().postDataJSON().since !== TREND_SECONDS) return route.continue();
+    const response = await route.fetch({ headers: await route.request().allHeaders() });
+    await route.fulfill({ response, json: { ...(await response.json()), now: recordedAt } });
+  });
+  await page.goto(running.url.href);
   await chart(page, 'Published')
     .getByText(/in all, \+\d% vs. the day before/)
     .waitFor();
@@ -34,6 +41,7 @@ it('is it flowing as much as yesterday, and will the backlog clear?', async () =
   await inspect(page, 'overview');
   await page.setViewportSize({ width: 1280, height: 806 });
   await inspect(page, 'glance', false);
+  await page.unrouteAll({ behavior: 'wait' });
   expect((await db.count('inbox')) + (await db.count('outbox'))).toBeGreaterThan(1_000_000);
 });
 

@@ -50,8 +50,8 @@ export const lanes: readonly Lane[] = [
   { lane: type('search.reindex'), minute: reindexing },
 ];
 
-/** About a million messages, and the history that maintain would have recorded of them. */
-export async function busyWeek(db: EngineDatabase): Promise<void> {
+/** About a million messages, and the history that maintain would have recorded of them. Returns its end. */
+export async function busyWeek(db: EngineDatabase): Promise<Date> {
   for (const lane of lanes) await addEnded(db, lane);
   await addUnfinished(db);
   await addOrder(db);
@@ -74,7 +74,7 @@ export async function busyWeek(db: EngineDatabase): Promise<void> {
     { minutesAgo: BROKEN, name: 'v2.41.0' },
     { minutesAgo: FIXED, name: 'v2.41.1' },
   ];
-  await writeHistory(db.operations, { days: DAYS, lanes, releases });
+  return await writeHistory(db.operations, { days: DAYS, lanes, releases });
 }
 
 async function addEnded(db: EngineDatabase, { lane, minute }: Lane): Promise<void> {

@@ -21,10 +21,11 @@ export interface History {
   readonly gap?: { readonly fromMinutesAgo: number; readonly toMinutesAgo: number };
 }
 
+/** Returns the time at which the history ends. */
 export async function writeHistory(
   { traffic }: Operations,
   { days, lanes, releases = [], gap }: History,
-): Promise<void> {
+): Promise<Date> {
   const { now } = await traffic.access();
   const at = (minutesAgo: number) => startOf(now, 60) - minutesAgo * 60_000;
   const minutes = Math.round(days * 1440);
@@ -45,6 +46,7 @@ export async function writeHistory(
   );
   const { save } = await openBookmark(traffic, now);
   await save({ outbox: counted, inbox: counted }, [...atEveryStep(entries, now), ...marks]);
+  return new Date(now);
 }
 
 function entryFor(lane: LaneName, at_ms: number, minute: Minute): Entry[] {
