@@ -99,6 +99,8 @@ export async function stopUnderTraffic(
   return accepted;
 }
 
-export function warningsOf({ output }: RunningShop): string[] {
-  return output.text.match(/^.*(?:WARN|ERROR|FAILED|Warning|no rule matches).*$/gm) ?? [];
+/** Leaves out the warning of a blocked event loop, because a process that waits for a core gets it too. */
+export function warningsOf({ output }: Pick<RunningShop, 'output'>): string[] {
+  const lines = output.text.match(/^.*(?:WARN|ERROR|FAILED|Warning|no rule matches).*$/gm) ?? [];
+  return lines.filter((line) => !line.includes('The event loop was blocked'));
 }

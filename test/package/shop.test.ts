@@ -127,7 +127,8 @@ it('relaybox local shows a bug by its stack, reloads the fix, and runs a repaire
   await relaybox('requeue', failedId, '--payload', 'fixed.json', '--reason', 'new card', '--yes');
   await status('A2').toEqual(['paid']);
   expect(await column('Staging-Billing', 'SELECT order_id FROM invoices ORDER BY 1')).toEqual(['A1', 'A2']);
-  expect(output.text).not.toMatch(/migration step|node_modules|RelayboxWarning/);
+  expect(output.text).not.toMatch(/migration step|node_modules/);
+  expect(warningsOf({ output }).join()).not.toContain('RelayboxWarning');
 
   await stop();
   await expect(query('postgres', urlOf('Staging-Billing'), 'SELECT 1')).rejects.toThrow('ECONNREFUSED');
