@@ -81,6 +81,7 @@ export const acceptedInApi: Accepted = {
     [/ TestRelaybox refuses/, ONLY_TYPE],
   ],
   '0.11.0': [[/ defineMessages is gone or/, GENERIC]],
+  '0.12.0': [[/ defineMessages is gone or/, GENERIC]],
 };
 
 export const acceptedInCli: Accepted = {
