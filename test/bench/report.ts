@@ -218,21 +218,26 @@ function goalRow({ name, value, is, goal, met }: Goal): string {
   return `| ${name} | ${measured} | ${is === 'at least' ? '≥' : '≤'} ${goal} | ${met ? 'met' : '**missed**'} |`;
 }
 
-/** The README's table. The first group of batches writes each with one statement. */
+/** The README's figures. Relaybox has the first row of each group, and the first batches take one statement each. */
 function headlines(races: readonly RaceRow[]): string[] {
-  const rates = (name: string, batched: boolean): string => {
-    const row = races.find((each) => each.name === name && (each.work !== SINGLE) === batched);
-    const { perSecond, oursPerSecond } = row ?? assert.fail(name);
-    return `${shown(perSecond)} | ${shown(oursPerSecond)}`;
+  const singles = races.filter(({ work }) => work === SINGLE);
+  const batches = races.filter(({ work }) => work !== SINGLE);
+  const ourRate = ([ours]: readonly RaceRow[]): string =>
+    shown(ours?.perSecond ?? assert.fail('No race ran'));
+  const ratio = (rows: readonly RaceRow[], name: string): string => {
+    const peer = rows.find((row) => row.name === name) ?? assert.fail(name);
+    return `${peer.ratio.toFixed(2)}×`;
   };
   return [
-    '| Job queue | Its rate | Relaybox, in the same round |',
-    '| --- | --: | --: |',
-    `| pg-boss | ${rates(PG_BOSS, false)} |`,
-    `| pg-boss, batches of 50 in one statement | ${rates(PG_BOSS, true)} |`,
-    `| graphile-worker, in a transaction that you write | ${rates(GRAPHILE, false)} |`,
-    `| graphile-worker, if you also tune that transaction | ${rates(GRAPHILE_TUNED, false)} |`,
-    `| graphile-worker, if a crash may repeat a write | ${rates(GRAPHILE_TWICE, false)} |`,
+    `One instance handles ${ourRate(singles)} messages a second, if each inserts one row. It handles ${ourRate(batches)} if one statement inserts a batch of 50.`,
+    '',
+    "| Compared with | Relaybox's speed |",
+    '| --- | --: |',
+    `| pg-boss | ${ratio(singles, PG_BOSS)} |`,
+    `| pg-boss, both with such batches | ${ratio(batches, PG_BOSS)} |`,
+    `| graphile-worker, in a transaction that you write | ${ratio(singles, GRAPHILE)} |`,
+    `| graphile-worker, if you also tune that transaction | ${ratio(singles, GRAPHILE_TUNED)} |`,
+    `| graphile-worker, if a crash may repeat a write | ${ratio(singles, GRAPHILE_TWICE)} |`,
   ];
 }
 
