@@ -81,6 +81,26 @@ describe('beside a reader, requests pass, and the file runs whole and once', () 
   });
 });
 
+test.each(['READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE'])(
+  'at %s, a file sees the row that its LOCK waited for in a later try',
+  async (level) => {
+    const db = await shop();
+    const request = await db.pool.connect();
+    onTestFinished(() => request.release(true));
+    await request.query('BEGIN; INSERT INTO orders VALUES (2, 700)');
+    const copy = `BEGIN ISOLATION LEVEL ${level};
+      /* Keep writers out. */ LOCK TABLE orders;
+      CREATE TABLE wider AS SELECT id::bigint FROM orders; DROP TABLE orders; ALTER TABLE wider RENAME TO orders;
+      COMMIT;`;
+    async function commitInNextTry() {
+      await db.waits();
+      await request.query('COMMIT');
+    }
+    await Promise.all([db.deploy(next(copy)), db.passRequest(commitInNextTry)]);
+    expect(await db.value('TABLE orders ORDER BY id')).toBe('1 2');
+  },
+);
+
 test("a parallel worker's wait is not caught either", async () => {
   const db = await shop();
   const release = await db.hold('LOCK orders');
