@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import pg from 'pg';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { SHOP, stage } from '../../../support/stage.ts';
 
 const REFUNDS = { ...SHOP, '030.sql': 'SELECT; COMMIT; CREATE TABLE refunds (id serial)' };
@@ -70,4 +70,63 @@ test.each([
   expect(await db.deploy({ '1.sql': one.replace('$first', first.role), '2.sql': two }, clone)).toHaveLength(
     2,
   );
+});
+
+describe('if the first user has a search path', () => {
+  const SCHEMAS = 'GRANT CREATE ON SCHEMA public TO $role; CREATE SCHEMA shop AUTHORIZATION $role';
+  const WITH_PATH = `${SCHEMAS}; ALTER ROLE $role SET search_path = shop`;
+  const SCHEMA_OF_REFUNDS = "SELECT schemaname FROM pg_tables WHERE tablename = 'refunds'";
+
+  test.each([
+    ['for all databases', '', 'shop'],
+    [
+      'for this database',
+      'ALTER ROLE $role SET search_path = public; ALTER ROLE $role IN DATABASE $db SET search_path = shop',
+      'shop',
+    ],
+    [
+      "that names the user's schema",
+      'CREATE SCHEMA AUTHORIZATION $role; ALTER ROLE $role SET search_path = $role',
+      '$role',
+    ],
+    [
+      'that depends on the role',
+      'CREATE SCHEMA AUTHORIZATION $role; ALTER ROLE $role SET search_path = "$user"',
+      '$role',
+    ],
+  ])('%s, the clone takes it', async (_, setup, schema) => {
+    const { db, first, clone } = await alternatingUsers(WITH_PATH);
+    await db.sql(setup.replaceAll('$role', first.role).replace('$db', db.name));
+    await db.deploy(SHOP, first);
+    await db.deploy(REFUNDS, clone);
+    expect(await db.value(OWNERS)).toBe(`${schema.replace('$role', first.role)},${first.role}`);
+  });
+
+  test('a clone that owns a table there takes it too', async () => {
+    const { db, first, clone } = await alternatingUsers(WITH_PATH);
+    await db.deploy(SHOP, first);
+    await db.sql(`ALTER TABLE shop.orders OWNER TO ${clone.role}`);
+    await db.deploy(REFUNDS, clone);
+    expect(await db.value(SCHEMA_OF_REFUNDS)).toBe('shop');
+  });
+
+  test.each([
+    ['has its own', 'ALTER ROLE $role SET search_path = public'],
+    ['may not read it', 'REVOKE SELECT ON pg_settings FROM PUBLIC'],
+  ])('a clone that %s keeps its path, and still acts as the first user', async (_, setup) => {
+    const { db, first, clone } = await alternatingUsers(WITH_PATH, setup);
+    await db.deploy(REFUNDS, clone);
+    expect(await db.value(OWNERS)).toBe(`public,${first.role}`);
+  });
+
+  test.each([
+    ['the first user', ''],
+    ['itself', 'CREATE TABLE old (); ALTER TABLE old OWNER TO $role'],
+  ])('the clone stays in a schema that it has built as %s', async (_, setup) => {
+    const { db, first, clone } = await alternatingUsers(SCHEMAS, setup);
+    await db.deploy(SHOP, clone);
+    await db.sql(`ALTER ROLE ${first.role} SET search_path = shop, public`);
+    await db.deploy(REFUNDS, clone);
+    expect(await db.value(SCHEMA_OF_REFUNDS)).toBe('public');
+  });
 });
