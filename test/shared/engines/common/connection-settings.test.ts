@@ -14,6 +14,12 @@ test('a URL says it all, escapes included', () => {
   });
 });
 
+test("a host's stray fields do not count as a URL's parameters", () => {
+  const host = { host: 'localhost', database: 'd', user: 'u', credentials: { password: 'p' } };
+  const stray = { address: 'db.example', declinesTls: true, wantsChannelBinding: true };
+  expect(resolveSettings({ ...stray, ...host })).toEqual({ ...host, tls: false });
+});
+
 describe('TLS is verified', () => {
   test.each([
     ['postgres://u:p@db.example/d', true],
