@@ -220,3 +220,27 @@ test('a failing serializer rolls back inside transactional(), and causes a warni
   expect(await db.effects.all()).toEqual(['order']);
   expect(warnings()).toEqual([expect.stringContaining('after transactional() had committed')]);
 });
+
+test('an after hook that makes middy skip the commit gets a warning, unless nothing is lost', async () => {
+  const warnings = watchWarnings();
+  const transactional = (rollbackOn?: () => Promise<boolean>) =>
+    transactionalFor(reachableEngine)({ settings, rollbackOn });
+  const returning = { after: ({ response }) => response };
+  const place: Handler = async (_, { relaybox }) => {
+    await db.effects.write(relaybox.tx, randomUUID());
+    return { statusCode: 201 };
+  };
+  const failing: Handler = (...args) => place(...args).then(() => Promise.reject(new Error('declined')));
+
+  await invoke([returning, transactional()], place);
+  await invoke([transactional(), { before: () => ({ statusCode: 200 }) }], place);
+  await invoke([transactional(), { after: () => ({ statusCode: 403 }) }], place);
+  await invoke([transactional(async () => true), returning], place);
+  await invoke([transactional(), { onError: () => ({ statusCode: 200 }) }], failing);
+  await invoke([transactional(), returning], async () => ({ statusCode: 200 }));
+  expect(warnings()).toEqual([]);
+
+  expect(await invoke([transactional(), returning], place)).toEqual({ statusCode: 201 });
+  expect(warnings()).toEqual([expect.stringContaining('middy skipped the commit')]);
+  expect(await db.effects.all()).toHaveLength(1);
+});

@@ -310,9 +310,9 @@ describe('crash-proof: a transaction that is left over', () => {
   it("by an early response of a later middleware's after is destroyed", async () => {
     const handler = middy()
       .use(ours())
-      .use({ after: () => 'early' })
+      .use({ after: () => ({ statusCode: 403 }) })
       .handler(async (_event, context) => use(context));
-    expect(await handler({}, contextOf())).toBe('early');
+    expect(await handler({}, contextOf())).toEqual({ statusCode: 403 });
     await noneInTransaction();
     expect(await orders()).toEqual([]);
   });
