@@ -144,12 +144,12 @@ export async function prisma(major: 6 | 7, folder: string): Promise<Orm> {
 }
 
 export const orms: readonly Orm[] = [
-  overPg('Drizzle', (pool) => onDrizzle(drizzle(pool))),
+  overPg('Drizzle', (pool) => onDrizzle(drizzle({ client: pool }))),
   {
-    ...overPg('Drizzle on bare tx', (pool) => onDrizzle(drizzle(pool))),
+    ...overPg('Drizzle on bare tx', (pool) => onDrizzle(drizzle({ client: pool }))),
     inside: async (tx) => onDrizzle(drizzle(tx)),
   },
-  overPostgresJs('Drizzle', (client) => onDrizzle(drizzleJs(client))),
+  overPostgresJs('Drizzle', (client) => onDrizzle(drizzleJs({ client }))),
   overPg('Kysely', (pool) => kysely(new PostgresDialect({ pool }))),
   overPostgresJs('Kysely', (client) => kysely(new PostgresJSDialect({ postgres: client }))),
   overPg('Knex', (connectionPool) => onKnex(knex({ client: 'pg', connectionPool }))),
