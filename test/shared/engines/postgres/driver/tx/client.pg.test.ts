@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { text as readAll } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Kysely, PostgresDialect, sql } from 'kysely';
@@ -36,6 +37,33 @@ describe.each(entries(db.url))('tx of $name', ({ run }) => {
         tx.query({ text: 'SELECT 1', callback: (_, rows) => done(rows) }),
       );
       expect(result).toMatchObject({ rowCount: 1 });
+    });
+    expect(committed).toBe(true);
+  });
+
+  test.each(['first', 'second'])(
+    'runs a named statement again after pg could not convert its %s value',
+    async (which) => {
+      const statement = { name: randomUUID(), text: 'SELECT $1::jsonb AS body' };
+      const seen = [];
+      for (const _ of ['this transaction', 'the next']) {
+        await run(async ({ tx }) => {
+          if (which === 'second') await tx.query(statement, [{ n: 0 }]);
+          await tx.query(statement, [{ n: 1n }]).catch((error) => seen.push(error.name));
+          seen.push((await tx.query(statement, [{ n: 2 }])).rows[0].body);
+        });
+      }
+      expect(seen).toEqual(['TypeError', { n: 2 }, 'TypeError', { n: 2 }]);
+    },
+  );
+
+  test('is its own hidden client, which Drizzle 1 reads, and which a program can replace', async () => {
+    const committed = await run(async ({ tx }) => {
+      for (const given of [tx, asPool(tx)]) {
+        expect(given.client).toBe(given);
+        expect(Object.keys(given)).not.toContain('client');
+        expect(Object.assign(given, { client: 'mine' }).client).toBe('mine');
+      }
     });
     expect(committed).toBe(true);
   });
