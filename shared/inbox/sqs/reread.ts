@@ -4,7 +4,7 @@ import { errorText } from '../../core/error-text.ts';
 import { UNREADABLE_TYPE } from '../../message/envelope/names.ts';
 import { restoreRecord } from '../../message/envelope/record.ts';
 import type { TransactionLimits } from '../../transaction/transaction.ts';
-import { refusesRow } from '../store/database-errors.ts';
+import { refusedByRule, refusesRow } from '../store/database-errors.ts';
 import type { ClaimedInboxMessage, FullInboxStore } from '../store/store.ts';
 import { Ingest, type IngestOptions } from './ingest.ts';
 
@@ -57,7 +57,7 @@ async function storeAgain(run: Ingest, message: ClaimedInboxMessage): Promise<st
     await run.write([{ ...arrival, messages }]);
     return undefined;
   } catch (error) {
-    if (!refusesRow(error)) throw error;
+    if (!refusesRow(error) && !refusedByRule(error)) throw error;
     return `the database refused it: ${errorText(error)}`;
   }
 }

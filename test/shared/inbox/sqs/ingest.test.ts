@@ -1,8 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { Deadline } from '../../../../shared/core/deadline.ts';
 import { ingest } from '../../../../shared/inbox/sqs/ingest.ts';
 import type { IngestResult, NewInboxRow } from '../../../../shared/inbox/store/store.ts';
 import { UNREADABLE_TYPE } from '../../../../shared/message/envelope/names.ts';
 import type { SqsRecord } from '../../../../shared/message/envelope/read.ts';
+import { stopClock } from '../../../support/clock.ts';
 
 const fifo = 'arn:aws:sqs:eu-central-1:1:orders.fifo';
 
@@ -21,7 +23,7 @@ function record(id: string, group?: string, body = '{}'): SqsRecord {
 }
 
 /** A store that refuses a statement as long as one of its rows is in `refused`, as a database does. */
-function store(refuses: (row: NewInboxRow) => string | undefined) {
+function store(refuses: (row: NewInboxRow) => string | object | undefined) {
   const statements: string[][] = [];
   const stored: NewInboxRow[] = [];
   return {
@@ -31,6 +33,7 @@ function store(refuses: (row: NewInboxRow) => string | undefined) {
       statements.push(rows.map((row) => row.externalMessageId));
       for (const row of rows) {
         const code = refuses(row);
+        if (typeof code === 'object') throw Object.assign(new Error('refused'), code);
         if (code !== undefined) throw Object.assign(new Error(`error ${code}`), { code });
       }
       stored.push(...rows);
@@ -92,8 +95,66 @@ describe('one bad row costs only itself', () => {
   });
 });
 
+describe("a row that the application's own rule refuses", () => {
+  const numbered = (length: number) => Array.from({ length }, (_, n) => record(String(n)));
+
+  test.each([
+    ['THROW on SQL Server', { code: 'EREQUEST', number: 50_001 }],
+    ['ROLLBACK in a trigger on SQL Server', { code: 'EREQUEST', number: 3609 }],
+    ['a row security policy', { code: '42501', routine: 'ExecWithCheckOptions' }],
+    ["a store that wraps its driver's error", { cause: { code: 'P0001' } }],
+  ])('holds only its group: %s', async (_, error) => {
+    const one = store((row) => (row.externalMessageId === '1' ? error : undefined));
+    const records = [record('1', 'a'), record('2', 'b'), record('3', 'a')];
+    expect(failures(await ingest(records, { ...who, store: one }))).toEqual(['sqs-1', 'sqs-3']);
+    expect(one.stored.map((row) => row.externalMessageId)).toEqual(['2']);
+  });
+
+  test('lets the last group of a FIFO batch pass, behind nine refused ones', async () => {
+    const one = store((row) => (row.externalMessageId === '9' ? undefined : 'P0001'));
+    await ingest(
+      [...'0123456789'].map((id) => record(id, id)),
+      { ...who, store: one },
+    );
+    expect(one.stored.map((row) => row.externalMessageId)).toEqual(['9']);
+  });
+
+  test('takes few statements if the rule refuses all of a large batch', async () => {
+    const one = store(() => 'P0001');
+    expect(failures(await ingest(numbered(10_000), { ...who, store: one }))).toHaveLength(10_000);
+    expect(one.statements.length).toBeLessThan(30);
+  });
+
+  test('is not searched for beyond the deadline, so what was stored is acknowledged', async () => {
+    const skip = stopClock();
+    const deadline = Deadline.in(25_000);
+    const slow = store((row) => {
+      if (row.externalMessageId !== '7') return undefined;
+      skip(9_000);
+      return 'P0001';
+    });
+    const response = await ingest(numbered(8), { ...who, store: slow, deadline });
+    expect(failures(response)).toEqual(['sqs-4', 'sqs-5', 'sqs-6', 'sqs-7']);
+    expect(deadline.remainingMs()).toBeGreaterThan(0);
+  });
+});
+
 describe('what the database can not take now stays on the queue', () => {
-  test.each(['57P01', '53300', '08006', '42P01', '25006', 'ECONNREFUSED', 'EPIPE'])('%s', async (code) => {
+  test.each([
+    '57P01',
+    '53300',
+    '08006',
+    '42P01',
+    '25006',
+    'ECONNREFUSED',
+    'EPIPE',
+    '42501',
+    'P1001',
+    { code: '53100', where: 'PL/pgSQL function audit()' },
+    { number: 1222 },
+    { number: 9002 },
+    {},
+  ])('%j', async (code) => {
     const one = store(() => code);
     const records = ['1', '2', '3'].map((id) => record(id));
     expect(failures(await ingest(records, { ...who, store: one }))).toEqual(['sqs-1', 'sqs-2', 'sqs-3']);
