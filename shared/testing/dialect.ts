@@ -10,7 +10,7 @@ import type { ScriptSyntax } from '../migrations/read/script.ts';
 
 /** What a test database needs from its engine. */
 export interface Dialect {
-  readonly engine: Pick<Engine<unknown>, 'connect'>;
+  readonly engine: Pick<Engine<unknown>, 'name' | 'connect'>;
   readonly names: Readonly<
     Record<'outbox' | 'inbox' | 'keys' | 'lanes' | 'inboxLanes' | 'leases' | 'receipts', string>
   >;

@@ -153,6 +153,18 @@ test.each([sqsEvent, snsEvent, eventBridgeEvent])('a message survives %o', async
   expect(handle.mock.calls[0]?.[0]).toMatchObject(message);
 });
 
+test('a function for SQL Server is told which box it needs', async () => {
+  const sqlServer = await import('../../../shared/lambda/sqlserver/index.ts');
+  const advice = /is for SQL Server, but the box runs PostgreSQL.*`url`/;
+  const work = async () => {};
+  for (const handler of [
+    sqlServer.inboxHandler({ messageType: 'placed' }, work),
+    sqlServer.sqsConsumer({ consumer: 'emails' }, work),
+  ])
+    await expect(box.deliver(handler, 'placed', { n: '1' })).rejects.toThrow(advice);
+  await expect(sqlServer.withTransaction(work, { context: box.context() })).rejects.toThrow(advice);
+});
+
 test('mistakes in a test are named', async () => {
   const consumers = [sqsConsumer({ messages }, note), sqsConsumer({ messages }, note)];
   await place({}, box.context());
