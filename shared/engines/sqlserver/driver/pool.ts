@@ -27,7 +27,8 @@ interface Life {
 }
 
 const PING_MS = 2_000;
-const NO_DATABASE = 'Check that the database exists and is online, and that the login has a user in it.';
+const NO_DATABASE =
+  'Check that the database exists and is online, and that the login has a user in it. A new RDS instance has no database, unless you set migration.createDatabase.';
 
 /**
  * mssql's pool, made fit for Lambda. It checks a connection's age when it lends it, because timers stop while a sandbox is

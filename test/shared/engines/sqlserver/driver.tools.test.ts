@@ -240,7 +240,9 @@ describe('an error from SQL Server', () => {
 
   it('about a missing database says so, and not only that the login failed', async () => {
     const { database } = await failing([4060, 18456], 'login');
-    await expect(database.query('SELECT 1')).rejects.toThrow(/with 4060.*database exists/);
+    await expect(database.query('SELECT 1')).rejects.toThrow(
+      /with 4060.*database exists.*migration\.createDatabase/,
+    );
   });
 
   it.each([[596], [6005], [40197], [2627, 596]])(
