@@ -7,7 +7,8 @@ import { findPaths } from '../support/paths.ts';
 import { scratchFolder } from '../support/scratch.ts';
 
 /** If a page calls another program, add it here. */
-const PROGRAMS = 'awk aws cat curl docker jq mkdir node npm npx pg_dump psql record relaybox sam sleep ssh';
+const PROGRAMS =
+  'awk aws cat curl docker jq mkdir node npm npx pg_dump psql record relaybox sam sed sleep ssh';
 const RECORDER = `#!/bin/sh\nprintf "[%s]" "\${0##*/}" "$@" >> "$CALLS/$$"\n`;
 /** What the reader has by the time that a block names it. */
 const FILES = ['here/shop/relaybox-1.tgz', 'relaybox/relaybox-1.tgz'];
