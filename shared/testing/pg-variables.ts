@@ -11,11 +11,7 @@ const ABOUT_SESSION = `SELECT current_setting('search_path') AS path, current_sc
   current_setting('transaction_read_only')::boolean AS read_only`;
 
 /** Runs one statement on an embedded server, whatever the variables say. */
-export async function queryEmbedded(
-  url: string,
-  sql: string,
-  options: string = NO_VARIABLES.options,
-): Promise<pg.QueryResult> {
+async function queryEmbedded(url: string, sql: string, options: string): Promise<pg.QueryResult> {
   const client = new pg.Client({ ...NO_VARIABLES, connectionString: url, ssl: false, options });
   // Errors reach the call that they concern. Without a listener they would also end the process.
   client.on('error', () => undefined);
