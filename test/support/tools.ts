@@ -1,11 +1,11 @@
-import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, symlinkSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 
-/** The folder of a package in `test/.tools`, which `npm ci` does not install. */
+/** The folder of a package in `test/.tools`, which is installed if needed. So no test of the first tier may use one. */
 export function toolPath(name: string): string {
-  const path = resolve('test/.tools/node_modules', name);
-  if (!existsSync(path)) throw new Error(`${name} is not installed. Run: npm run tools`);
-  return path;
+  execFileSync(process.execPath, ['test/.tools/install.ts']);
+  return resolve('test/.tools/node_modules', name);
 }
 
 /** Lets the files in `folder` import a package of `test/.tools`. */
