@@ -1,4 +1,4 @@
-import { chmodSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
+import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestProject } from 'vitest/node';
@@ -15,8 +15,6 @@ declare module 'vitest' {
 export default async function setup(project: TestProject): Promise<void> {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'relaybox-outside-')));
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
-  // Under root, the embedded PostgreSQL runs as another user.
-  chmodSync(folder, 0o755);
   const tarball = join(folder, `relaybox-${manifest.version}.tgz`);
   await run('.', ['npm', 'pack', '--pack-destination', folder]);
   project.provide('packed', { folder, tarball });

@@ -1,13 +1,5 @@
 /** Follows the start guide on npm 12, which by default refuses git URLs and runs no package's install script. */
-import {
-  chmodSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  realpathSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -40,8 +32,6 @@ function save(page: string, file: string, beginning = `// ${file}`): void {
 }
 
 beforeAll(async () => {
-  // Under root, the embedded PostgreSQL runs as another user.
-  chmodSync(folder, 0o755);
   // npx finds the CDK here, so it does not have to ask whether it may install it.
   await run(folder, [...npmInstall, '--prefix', folder, ...pinned('npm', 'aws-cdk')]);
   expect(await shell(folder, 'npm --version')).toMatch(/^12\./);
@@ -72,6 +62,6 @@ it('an order gets its invoice under relaybox local', async () => {
 
 it("the project's first tests pass on the embedded server", async () => {
   save(TESTING, 'test/write-invoice.test.ts');
-  const command = `${block(TESTING, 'NODE_OPTIONS').trim()} --silent -- --json write-invoice`;
+  const command = `${block(TESTING, 'npm test').trim()} --silent -- --json write-invoice`;
   expect(await shell(shop, command)).toContain('"numPassedTests":2,');
 });

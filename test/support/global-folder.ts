@@ -5,7 +5,7 @@ import { join } from 'node:path';
 /** Gives the run its own temporary folder and removes it afterwards. The CDK, for one, never cleans up its assemblies. */
 export default function setup(): () => void {
   const folder = mkdtempSync(join(tmpdir(), 'relaybox-tests-'));
-  // The database server runs as a user of its own, who must be able to enter.
+  // Under root, the servers run as another user, and keep their files here.
   chmodSync(folder, 0o755);
   const before = process.env['TMPDIR'];
   process.env['TMPDIR'] = folder;
