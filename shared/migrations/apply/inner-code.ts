@@ -1,6 +1,7 @@
 /** A block or a routine can commit, or set a `lock_timeout`, while it runs. No other session sees that, so its text must tell. */
 import { timeoutMs } from '../../engines/postgres/driver/given-up.ts';
 import { skim, tokens } from '../../engines/postgres/driver/tx/tokens.ts';
+import { isBlock } from './block.ts';
 import type { Send } from './sessions.ts';
 
 export interface InnerCode {
@@ -14,6 +15,9 @@ const SETS_LOCK_TIMEOUT =
   /(?:set(?:local|session)?lock_timeout(?:=|to)|set_config\(lock_timeout,)(?!default)([\d.]*)(ms|s|min|h|d)?/gi;
 const COMMITS = /(?:;|begin|then|else|loop)commit(?:andchain)?;/;
 
+/** A longer statement is data, unless it is a block. The words in its strings could fill the function's memory. */
+const MAX_CODE_LENGTH = 1_000_000;
+
 const ROUTINES = `
 SELECT code FROM pg_catalog.pg_proc, pg_catalog.concat('SET ', pg_catalog.array_to_string(proconfig, '; SET '), '; ', prosrc) AS code
 WHERE proname = ANY ($1::name[]) AND (prokind = 'p' OR code ~* 'lock_timeout')`;
@@ -24,11 +28,15 @@ WHERE proname = ANY ($1::name[]) AND (prokind = 'p' OR code ~* 'lock_timeout')`;
  * @param context the server's list of the calls in which the statement was once cancelled. It also names triggers.
  */
 export async function innerCodeOf(send: Send, sql: string, context = ''): Promise<InnerCode> {
-  const bodies = [...skim(sql, ['string'])].map(({ text }) => text);
-  const names = [sql, ...bodies].flatMap((code) => [...skim(code, ['word', 'name'])]).map(({ text }) => text);
-  const callers = context.match(/[\p{L}\p{N}_$]+/gu) ?? [];
-  const routines = await send<{ code: string }>(ROUTINES, [[...new Set([...names, ...callers])]]);
-  const texts = [...bodies, ...routines.map(({ code }) => code)].map(dense);
+  const code = isBlock(sql) || sql.length <= MAX_CODE_LENGTH ? sql : '';
+  const bodies = [...skim(code, ['string'])].map(({ text }) => text);
+  const names = new Set(context.match(/[\p{L}\p{N}_$]+/gu));
+  for (const part of [code, ...bodies]) {
+    for (const { text } of skim(part, ['word', 'name'])) names.add(text);
+  }
+  const routines = await send<{ code: string }>(ROUTINES, [[...names]]);
+  const sources = [...bodies, ...routines.map((routine) => routine.code)];
+  const texts = sources.filter((source) => /lock_timeout|commit/i.test(source)).map(dense);
   const settings = texts.flatMap(settingsIn);
   // Beside a literal value, a computed one usually puts the earlier limit back.
   const literal = settings.filter(Number.isFinite);
@@ -39,7 +47,7 @@ export async function innerCodeOf(send: Send, sql: string, context = ''): Promis
 }
 
 function dense(code: string): string {
-  return [...tokens(code)].map(({ text }) => text.replace(/[\s']/g, '')).join('');
+  return Array.from(tokens(code), ({ text }) => text.replace(/[\s']/g, '')).join('');
 }
 
 function settingsIn(denseCode: string): number[] {
