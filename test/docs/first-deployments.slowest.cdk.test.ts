@@ -23,7 +23,9 @@ function node(cwd: string, file: string, env = {}): void {
   expect(status, stdout + stderr).toBe(0);
 }
 
-function compile(folder: string, include: readonly string[], compilerOptions = {}): void {
+function compile(folder: string, include: readonly string[], options = {}): void {
+  // The blocks import the package's sources by absolute paths.
+  const compilerOptions = { ...options, rewriteRelativeImportExtensions: false };
   writeFileSync(
     join(folder, 'tsconfig.json'),
     JSON.stringify({ extends: resolve('tsconfig.json'), compilerOptions, include }),
