@@ -74,7 +74,9 @@ describe('local queue trigger: batches end as on AWS', () => {
     await until(async () => (await sqs.depth(dead)).ready === 1, Boolean);
     expect(await sqs.bodies(dead)).toEqual(['refuse this']);
     expect(await isEmpty(queue)).toBe(true);
-    expect(seen.filter(({ delivered }) => delivered).map(({ body }) => body)).toEqual(['one', 'two']);
+    const handled = seen.filter(({ delivered }) => delivered).map(({ body }) => body);
+    // A standard queue keeps no order.
+    expect(handled.sort()).toEqual(['one', 'two']);
     expect(seen.filter(({ body }) => body === 'refuse this').map(({ receives }) => receives)).toEqual([1, 2]);
   });
 

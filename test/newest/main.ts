@@ -8,7 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { testFiles } from '../support/projects.ts';
 
-const DRIZZLE_1 = 'drizzle-orm@^1.0.0-rc.6';
+/** A range of prereleases would take a build of one of Drizzle's branches. */
+const DRIZZLE_1 = 'drizzle-orm@1.0.0-rc.6 || ^1.0.0';
 
 /** Each entry is the start of a path in `test/`. */
 const ORMS = [

@@ -18,7 +18,11 @@ const marks = ['row-a', 'row-b', 'row-c', 'row-d', 'SAVE TRAN', 'ROLLBACK TRAN']
 
 /** What the real ORMs and driver put on the wire. This server speaks the protocol but runs no SQL. */
 async function sent(work: (tx: SqlServerTx) => Promise<unknown>): Promise<string> {
-  const server = await tdsServer((request) => (request.includes('row-bad') ? { error: 2627 } : undefined));
+  const server = await tdsServer((request) => {
+    // From 0.29.10 on, Kysely asks for the level before it begins. 2 is READ COMMITTED.
+    if (request.includes('transaction_isolation_level as level')) return { column: 'level', number: 2 };
+    return request.includes('row-bad') ? { error: 2627 } : undefined;
+  });
   onTestFinished(() => closeConnections().then(server.close));
   const settings = readSettings({
     RELAYBOX_DATABASE_URL: `sqlserver://sa:secret@127.0.0.1:${server.port}/app`,
