@@ -16,7 +16,7 @@ test("the example tests pass on the start guide's files and an embedded server, 
   writeFileSync(`${cwd}/vitest.config.js`, 'export default { test: { globals: true, maxWorkers: 1 } };');
   const vitest = [resolve('node_modules/vitest/vitest.mjs'), 'run', '--no-color'];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, vitest, { cwd });
-  expect(stdout).toContain('8 passed (8)');
+  expect(stdout).toContain('9 passed (9)');
   expect(stdout + stderr).not.toContain('{"');
 });
 
