@@ -6,7 +6,15 @@ function shortNamesOf(functions: string[], messageTypes: string[] = []) {
   const resources = functions.map((text) => {
     const [stack, name, role, ...id] = text.split(' ');
     const part = role && { role, id: id.join(' ') };
-    const notes = [{ template: 'template', logicalId: name, part, handles: { messageTypes } }];
+    const notes = [
+      {
+        template: 'template',
+        logicalId: name,
+        path: `/${stack}/${name}/${id}/Function/Resource`,
+        part,
+        handles: { messageTypes },
+      },
+    ];
     return { name, logicalId: name, stack: { name: stack, file: 'template', notes } };
   });
   return [...shortNames(resources).values()];
@@ -35,4 +43,14 @@ test('namesakes are told apart by their inbox or their stack', () => {
 test("a short name takes neither another function's name nor a message type", () => {
   const functions = ['Shop A handler Bill', 'Shop Bill', 'Shop B handler Paid'];
   expect(shortNamesOf(functions, ['Paid'])).toEqual(['Shop-Bill', undefined, 'Shop-Paid']);
+});
+
+test('namesakes in one stack are told apart by the constructs around them', () => {
+  const functions = ['Shop Orders relay Relay', 'Shop Eu/Box relay Relay', 'Shop Us/Box relay Relay'];
+  expect(shortNamesOf(functions)).toEqual(['Orders-Relay', 'Eu-Box-Relay', 'Us-Box-Relay']);
+});
+
+test("a construct's id does not take the name that a stack gives", () => {
+  const functions = ['Bank A relay Relay', 'Shop Bank relay Relay', 'Shop B relay Relay'];
+  expect(shortNamesOf(functions)).toEqual(['Bank-Relay', 'Shop-Bank-Relay', 'B-Relay']);
 });

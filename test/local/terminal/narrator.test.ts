@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { maskOf } from '../../../local/secrets/mask.ts';
 import { Narrator } from '../../../local/terminal/narrator.ts';
 
 test.each([
@@ -111,4 +112,65 @@ test("the relay's retry takes one line, with its attempt and its wait", () => {
   expect(hear({ relayboxSteps: [{ kind: 'not published', id: 'm-1', waitSeconds: 20, ...about }] })).toEqual([
     'Bill WARN paid m-1 was not published to erp on attempt 3, and is sent again in 20 s: busy',
   ]);
+});
+
+test("an outage shows its type's wait, and no wait of the message", () => {
+  const about = { level: 'WARN', messageType: 'paid', messageId: 'm-1', attempt: 1, reason: 'down' };
+  expect(said({ ...about, message: 'An attempt failed and will be retried', retryInSeconds: 0 })).toBe(
+    'WARN paid m-1 failed on attempt 1, and will run again: down',
+  );
+  const message = 'The message type is unavailable until a probe succeeds';
+  expect(said({ ...about, message, retryInSeconds: 16 })).toBe(
+    'WARN paid is unavailable, and is tried again in 16 s: down',
+  );
+});
+
+test("a sweep's error is shown until it repeats, and again after a change or on request", () => {
+  const { narrator, lines } = listening();
+  const invoke = (message: string, event: object = { sweep: true }) =>
+    narrator.invocation({ functionName: 'Bill', event, ms: 1, error: message && { message, trace: '' } });
+  for (const message of ['no export', 'no export', 'no export', 'other', '', '', 'other']) invoke(message);
+  invoke('other', {});
+  expect(lines).toEqual([
+    'Bill sweep → FAILED after 1 ms: no export',
+    'Bill sweep → FAILED with the same error. Further repeats are not shown.',
+    'Bill sweep → FAILED after 1 ms: other',
+    'Bill sweep → done (1 ms)',
+    'Bill sweep → FAILED after 1 ms: other',
+    'Bill invoked → FAILED after 1 ms: other',
+  ]);
+});
+
+test.each([
+  { eventSourceARN: 'arn:aws:kinesis:::stream/a', kinesis: {} },
+  { eventSourceARN: 7, body: '' },
+  null,
+])('an event with the record %j is a plain invocation', (record) => {
+  const { narrator, lines } = listening();
+  narrator.invocation({ functionName: 'Api', event: { Records: [record] }, ms: 1 });
+  expect(lines).toEqual(['Api invoked → done (1 ms)']);
+});
+
+test.each([true, false])("a function's output shows no secret, with verbose %s", (verbose) => {
+  const values = {
+    long: 'hush'.repeat(99),
+    pem: 'hush-one\nhush-two',
+    json: '{"key":"hush-field"}',
+    on: 'true',
+  };
+  const lines: string[] = [];
+  const narrator = new Narrator((line) => lines.push(line), {
+    verbose,
+    mask: maskOf(new Map(Object.entries(values))),
+  });
+  narrator.log('Api', JSON.stringify({ level: 'INFO', message: 'Read', ...values }));
+  narrator.log('Api', 'hush-two is true');
+  narrator.invocation({
+    functionName: 'Api',
+    event: {},
+    ms: 1,
+    result: { statusCode: 401, body: 'hush-field' },
+  });
+  expect(lines.join()).toMatch(/Read.*\*\*\* is true.*401 \*\*\*/);
+  expect(lines.join()).not.toContain('hush');
 });
