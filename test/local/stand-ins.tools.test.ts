@@ -269,3 +269,11 @@ describe('local SQS', () => {
     expect(await sqs.depth(fifo)).toEqual({ ready: 1, delayed: 0, inFlight: 0 });
   });
 });
+
+it('a queue takes an emoji, and refuses what SQS refuses', async () => {
+  const queue = await sqs.createQueue('thanks');
+  await sqs.send(queue.name, 'Thanks 🎉');
+  for (const body of ['\u0001', '\uFFFF', '\uD83C'])
+    await expect(sqs.send(queue.name, body)).rejects.toThrow('refused');
+  expect(await sqs.records(queue)).toMatchObject([{ body: 'Thanks 🎉' }]);
+});
