@@ -52,6 +52,7 @@ test('under relaybox local, inbox.add wakes a handler that cancels a reminder', 
   expect([await invoke(), await invoke()]).toEqual([true, false].map((added) => ({ id: 'evt_1', added })));
   expect((await run.says(/The reminder is ([\w-]+)/))[1]).toBe('cancelled');
   await run.says(/Api +due \S+ added to the outbox for orders, and waits 60 min/);
+  await run.says(/Paid +\S+ cancelled, and removed from the outbox/);
   await run.says(/Paid +paid evt_1 handled/);
   run.child.kill('SIGINT');
   await run.ended;
