@@ -6,13 +6,15 @@ import type { TracedMessage } from '../../responses/index.ts';
 import type { Found } from './finder.ts';
 
 type Failing = Pick<TracedMessage, 'failingSince' | 'alsoWaited'>;
-type Times = Failing & Pick<TracedMessage, 'dueAt' | 'startedAt' | 'replayed'>;
+type Times = Failing & Pick<TracedMessage, 'dueAt' | 'startedAt' | 'replayed' | 'heldUntil'>;
 
 const entry = v.object({
   at: v.pipe(v.string(), v.isoTimestamp()),
   notYet: v.optional(v.boolean()),
   throttles: v.optional(v.number()),
+  holdSeconds: v.optional(v.number()),
 });
+type Entry = v.InferOutput<typeof entry>;
 /** Newest first. */
 const entries = v.fallback(v.pipe(v.string(), v.parseJson(), v.array(entry)), []);
 
@@ -31,16 +33,22 @@ export async function attemptTimes(store: Operations, all: readonly Found[]): Pr
 }
 
 function timesIn({ dueAt, startedAt, replayed, history }: AttemptTimes): Times {
+  const attempts = v.parse(entries, history);
   return {
     ...(dueAt && { dueAt }),
     ...(startedAt && { startedAt }),
     ...(replayed && { replayed }),
-    ...failingIn(history),
+    ...failingIn(attempts),
+    ...holdIn(attempts),
   };
 }
 
-function failingIn(history: string | null): Failing {
-  const attempts = v.parse(entries, history);
+function holdIn([newest]: readonly Entry[]): Pick<Times, 'heldUntil'> {
+  if (!newest?.holdSeconds) return {};
+  return { heldUntil: new Date(Date.parse(newest.at) + newest.holdSeconds * 1000).toISOString() };
+}
+
+function failingIn(attempts: readonly Entry[]): Failing {
   const firstFailure = attempts.findLast((attempt) => !isWait(attempt));
   if (!firstFailure) return {};
   const later = attempts.slice(0, attempts.indexOf(firstFailure));
@@ -48,6 +56,6 @@ function failingIn(history: string | null): Failing {
 }
 
 /** `NotYet` and `Throttled` are listed among the attempts, but are no failures. */
-function isWait({ notYet, throttles }: v.InferOutput<typeof entry>): boolean {
+function isWait({ notYet, throttles }: Entry): boolean {
   return Boolean(notYet || throttles);
 }

@@ -3,7 +3,7 @@ import { afterAll, beforeEach, expect, it } from 'vitest';
 import { Deadline } from '../../../../shared/core/deadline.ts';
 import { NotYet, Rejected, Throttled, Unavailable } from '../../../../shared/core/errors.ts';
 import type { TraceResponse } from '../../../../shared/operations/responses/index.ts';
-import { spansOf } from '../../../../shared/operations/wording/timeline.ts';
+import { spansOf, spanText } from '../../../../shared/operations/wording/timeline.ts';
 import { cli } from '../../../support/cli.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { handlingOn } from '../../../support/engine/handling.ts';
@@ -100,22 +100,36 @@ it('does not call an outage a delay, during it or after it', async () => {
   expect(await phasesOf(id)).toEqual(['untold', 'waiting', 'running']);
 });
 
-it.for([new NotYet(3600, { maxTimes: 9 }), new Throttled(3600)])(
-  'calls %s a delay, unless a failure came first',
-  async (wait) => {
-    const waited = await db.insert('inbox', oldJob);
-    await throwOnce(wait);
-    await handle();
-    expect(await phasesOf(waited)).toEqual(['delayed', 'waiting', 'running']);
+it('calls the hold after Throttled a delay, and only the time after it a wait', async () => {
+  const id = await db.insert('inbox', oldJob);
+  await handle(() => Promise.reject(new Throttled(3600)));
+  await sleep(5);
+  expect(await phasesOf(id)).toEqual(['delayed']);
 
-    const failed = await db.insert('inbox', oldJob);
-    await throwOnce(new Error('502'));
-    await throwOnce(wait);
-    await handle();
-    expect(await phasesOf(failed)).toEqual(['untold', 'mixed', 'waiting', 'running']);
-    expect((await cli(['trace', failed, '--json', '--url', db.url])).stdout).not.toContain('alsoWaited');
-  },
-);
+  const { messages } = await ask({ command: 'trace', id });
+  const inThreeHours = (await now()) + 3 * 3_600_000;
+  const spans = messages.flatMap((message) => spansOf(message, messages, inThreeHours));
+  expect(spans.map(spanText)).toEqual(['3 d delayed', '2 h waiting']);
+  expect((await cli(['trace', id, '--json', '--url', db.url])).stdout).not.toContain('heldUntil');
+});
+
+it.for([
+  [new NotYet(3600, { maxTimes: 9 }), ['waiting', 'running']],
+  // The row does not say when a hold was ended early.
+  [new Throttled(3600), ['running']],
+] as const)('calls %s a delay, unless a failure came first', async ([wait, rest]) => {
+  const waited = await db.insert('inbox', oldJob);
+  await throwOnce(wait);
+  await handle();
+  expect(await phasesOf(waited)).toEqual(['delayed', ...rest]);
+
+  const failed = await db.insert('inbox', oldJob);
+  await throwOnce(new Error('502'));
+  await throwOnce(wait);
+  await handle();
+  expect(await phasesOf(failed)).toEqual(['untold', 'mixed', ...rest]);
+  expect((await cli(['trace', failed, '--json', '--url', db.url])).stdout).not.toContain('alsoWaited');
+});
 
 it('does not guess when a message failed, if its row does not say', async () => {
   const retried = { ...oldJob, retry_count: 1, last_error: '502', next_attempt_at_utc: daysAgo(-1) };
