@@ -1,10 +1,11 @@
 /** Pastes the pages' shell blocks into bash and into a default zsh, in which each program only records its arguments. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { delimiter, dirname, join } from 'node:path';
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { findPaths } from '../support/paths.ts';
 import { scratchFolder } from '../support/scratch.ts';
+import { bash, ZSH_PROMPT, zsh } from '../support/shells.ts';
 
 /** If a page calls another program, add it here. */
 const PROGRAMS =
@@ -12,13 +13,6 @@ const PROGRAMS =
 const RECORDER = `#!/bin/sh\nprintf "[%s]" "\${0##*/}" "$@" >> "$CALLS/$$"\n`;
 /** What the reader has by the time that a block names it. */
 const FILES = ['here/shop/relaybox-1.tgz', 'relaybox/relaybox-1.tgz'];
-
-const [bash = '', zsh = ''] = ['bash', 'zsh'].map((name) =>
-  (process.env['PATH'] ?? '')
-    .split(delimiter)
-    .map((folder) => join(folder, name))
-    .find(existsSync),
-);
 
 /** A page's blocks as one text, with each `<placeholder>` filled in. */
 function commandsOf(page: string): string {
@@ -52,8 +46,7 @@ function paste(commands: string, shell: string, ...flags: string[]) {
 }
 
 const inBash = (commands: string) => paste(commands, bash, '--norc');
-/** With its line editor or job control, zsh would take over the terminal that runs the tests. */
-const inZsh = (commands: string) => paste(commands, zsh, '-f', '-i', '--no-zle', '--no-monitor');
+const inZsh = (commands: string) => paste(commands, zsh, ...ZSH_PROMPT);
 
 // `npm run test:slow` must pass with npm alone. `.ci/run` installs zsh.
 describe.skipIf(!bash || !zsh)('pasted commands', () => {
