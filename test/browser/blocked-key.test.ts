@@ -13,7 +13,9 @@ const messageType = 'order.placed';
 
 // Seven customers have eight orders each, and a real handler fails on the first of each.
 await db.inbox.ingest(
-  Array.from({ length: 56 }, (_, n) => inboxRow({ messageType, partitionKey: `customer-${n % 7}` })),
+  Array.from({ length: 56 }, (_, n) =>
+    inboxRow({ messageType, externalMessageId: `order/${1800 + n}`, partitionKey: `customer-${n % 7}` }),
+  ),
 );
 vi.stubEnv('POWERTOOLS_LOG_LEVEL', 'SILENT');
 const settings = readSettings({ RELAYBOX_DATABASE_URL: db.url, RELAYBOX_SOURCE: 'billing' });
@@ -50,6 +52,6 @@ it('leads from the last message of a long key to the Failed message that blocks 
   const page = await open(`message?id=${ids.at(-1)}`);
   await inspect(page, 'blocked-key');
   const head = page.locator('.queue li').first();
-  expect(await head.textContent()).toBe('order.placedFailed');
+  expect(await head.textContent()).toBe('order.placedorder/1800Failed');
   expect(await head.getByRole('link').getAttribute('href')).toContain(ids[0]);
 });

@@ -84,7 +84,7 @@ async function addEnded(db: EngineDatabase, { lane, minute }: Lane): Promise<voi
       ? ['destination, message_type', "$2, 'order.placed'", lane.destination]
       : [
           'message_type, source, external_message_id',
-          "$2::text, 'shop', $2::text || number",
+          "$2::text, 'shop', split_part($2::text, '.', 1) || '/' || number",
           lane.messageType,
         ];
   const postgres = `
@@ -137,10 +137,15 @@ async function addOrder(db: EngineDatabase): Promise<void> {
   for (const columns of [
     { ...ended('order.placed', 176, 284), external_message_id: placed, attempt_started_at_utc: at(205) },
     { ...ended('payment.requested', 411, 18_917), ...retried, attempt_started_at_utc: at(18_461) },
-    { ...ended('invoice.create', 18_917, 22_300), attempt_started_at_utc: at(18_975) },
+    {
+      ...ended('invoice.create', 18_917, 22_300),
+      external_message_id: 'invoice/228560',
+      attempt_started_at_utc: at(18_975),
+    },
     {
       ...order,
       message_type: 'email.send',
+      external_message_id: 'reminder/228560',
       created_at_utc: at(22_300),
       next_attempt_at_utc: at(3 * 86_400_000),
     },
