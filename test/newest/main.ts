@@ -3,7 +3,7 @@
  * then on Drizzle 1: `npm run test:newest`.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { chmodSync, cpSync, existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { testFiles } from '../support/projects.ts';
@@ -73,8 +73,6 @@ function runTests(copy: string, files: readonly string[]): void {
 const files = filesOf([...ORMS, ...FRAMEWORKS, ...DRIVERS, ...BROKERS]);
 const copy = realpathSync(mkdtempSync(join(tmpdir(), 'relaybox-newest-')));
 try {
-  // Under root, PostgreSQL runs as another user.
-  chmodSync(copy, 0o755);
   copyCheckout(copy);
   npm(copy, 'pkg', 'delete', 'scripts.prepare', 'devDependencies.node');
   npm(copy, 'install');
