@@ -1,17 +1,41 @@
 import { createHash } from 'node:crypto';
-import { failedInFunction, sqlState } from './connection-errors.ts';
+import { nameRefused, statementOutdated } from './connection-errors.ts';
+import type { ParameterStatus } from './internals.ts';
 import type { Statement } from './statement.ts';
+
+/** In a smaller cache, our statements would push out the application's. */
+const MIN_POOLER_STATEMENTS = 100;
+
+/**
+ * True if a login announced a PgBouncer that prepares a named statement in whichever session it picks. PgBouncer
+ * announces its settings since 1.26. One that stands before another passes that one's on too, so all must agree.
+ */
+export function poolerKeepsPlans(announced: readonly ParameterStatus[]): boolean {
+  function holds(name: string, test: (value: string) => boolean): boolean {
+    const found = announced.filter(({ parameterName }) => parameterName === name);
+    return found.length > 0 && found.every(({ parameterValue }) => test(parameterValue));
+  }
+  return (
+    holds('pgbouncer.pool_mode', (mode) => mode === 'transaction') &&
+    holds('pgbouncer.max_prepared_statements', (room) => Number(room) >= MIN_POOLER_STATEMENTS)
+  );
+}
 
 /** The same in every process, so a name never runs another statement, even if something swaps our sessions. */
 export function statementName(text: string): string {
   return `relaybox_${createHash('sha256').update(text).digest('hex').slice(0, 16)}`;
 }
 
-/** The names of one pool's prepared statements. */
+/** The names of one pool's prepared statements, on its direct connections or on its pooled ones. */
 export class StatementNames {
+  readonly #route: 'direct' | 'pooled';
   readonly #names = new Map<string, string>();
   #generation = 0;
   #enabled = true;
+
+  constructor(route: 'direct' | 'pooled') {
+    this.#route = route;
+  }
 
   /** The name to run a statement under, if it should have one. */
   of({ text, prepared }: Statement): string | undefined {
@@ -26,14 +50,12 @@ export class StatementNames {
 
   /** Learns from the error of a named statement. Returns true if its name was the cause, in which case it did not run. */
   recover(error: unknown): boolean {
-    // A trigger can raise the same codes. Our statement was running then, and preparing it again would not help.
-    if (failedInFunction(error)) return false;
-    const state = sqlState(error) ?? '';
-    // It is missing or already exists: something swaps or resets our sessions.
-    if (['26000', '42P05'].includes(state)) this.#enabled = false;
-    // A column's type changed under its result or a parameter. New names make every connection prepare it again.
-    else if (['0A000', '42804', '42883'].includes(state)) this.#generation++;
-    else return false;
+    const refused = nameRefused(error);
+    if (!refused && !statementOutdated(error)) return false;
+    // After a refusal, something swaps or resets our sessions. A pooler finds its outdated statement by the text.
+    if (refused || this.#route === 'pooled') this.#enabled = false;
+    // New names make every connection prepare it again.
+    else this.#generation++;
     this.#names.clear();
     return true;
   }
