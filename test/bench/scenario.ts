@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import pg from 'pg';
 import type { Counts } from '../../scripts/cost/counts.ts';
-import type { Burden, BurstRow, ColdRow, Latency, RaceRow, Speed, Table } from './report.ts';
+import type { Burden, BurstRow, ColdRow, Latency, RaceRow, Speed, Table, WakeRow } from './report.ts';
 
 /** Every file in `scenarios/` exports one of these as `scenario`. The file's name is what `--only` takes. */
 export type Scenario = (bench: Bench) => Promise<void>;
@@ -42,6 +42,8 @@ export interface Bench {
   count(counts: Counts): void;
   /** Adds a row to the table of what a message costs the database. */
   burden(row: Burden): void;
+  /** Adds a row to the table of what a wake costs behind a pooler. */
+  wake(row: WakeRow): void;
   /** Adds a row to the table of bursts. */
   burst(row: BurstRow): void;
   /** Adds a row to the table of cold starts. */

@@ -18,13 +18,13 @@ export const statementPerMessage: Work = async (query, numbers) => {
   for (const n of numbers) await query('INSERT INTO effects (n) VALUES ($1)', [n]);
 };
 
-export function createEffects(admin: pg.Pool | pg.Client): Promise<unknown> {
+export function createEffects(admin: pg.Pool | pg.ClientBase): Promise<unknown> {
   return admin.query('CREATE TABLE effects (position bigserial, n integer)');
 }
 
 /** Throws unless exactly these messages took effect, once each and in order per key. Then empties the table. */
 export async function checkEffects(
-  admin: pg.Pool | pg.Client,
+  admin: pg.Pool | pg.ClientBase,
   expected: readonly number[],
   keys = 0,
 ): Promise<void> {

@@ -14,7 +14,7 @@ export function graphilePool(connectionString: string, slots: number): pg.Pool {
   return pool.on('error', ignore).on('connect', (client) => client.on('error', ignore));
 }
 
-export function createSeen(admin: pg.Pool): Promise<unknown> {
+export function createSeen(admin: pg.Pool | pg.ClientBase): Promise<unknown> {
   return admin.query('CREATE TABLE seen (job bigint PRIMARY KEY)');
 }
 

@@ -36,7 +36,7 @@ const ASCENDING_ID =
 
 /** Adds due messages for the destination `orders`, spread over `keys` partition keys. */
 export function fillOutbox(
-  pool: pg.Pool,
+  pool: pg.Pool | pg.ClientBase,
   messages: number,
   { keys = 0, body = JSON.stringify(payload) } = {},
 ) {
