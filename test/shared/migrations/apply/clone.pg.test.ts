@@ -110,6 +110,14 @@ describe('if the first user has a search path', () => {
     expect(await db.value(SCHEMA_OF_REFUNDS)).toBe('shop');
   });
 
+  test("a file's table in the clone's default schema does not move the later files there", async () => {
+    const { db, first, clone } = await alternatingUsers(WITH_PATH);
+    await db.deploy(SHOP, first);
+    await db.sql(`ALTER TABLE shop.orders OWNER TO ${clone.role}`);
+    await db.deploy({ ...REFUNDS, '025.sql': 'CREATE TABLE public.audit ()' }, clone);
+    expect(await db.value(SCHEMA_OF_REFUNDS)).toBe('shop');
+  });
+
   test.each([
     ['has its own', 'ALTER ROLE $role SET search_path = public'],
     ['may not read it', 'REVOKE SELECT ON pg_settings FROM PUBLIC'],
