@@ -1,6 +1,6 @@
 import { Duration, type Stack } from 'aws-cdk-lib';
 import { Code } from 'aws-cdk-lib/aws-lambda';
-import { Queue } from 'aws-cdk-lib/aws-sqs';
+import { type CfnQueue, Queue } from 'aws-cdk-lib/aws-sqs';
 import { expect, test } from 'vitest';
 import type { InboxProps } from '../../../infra/index.ts';
 import { type Data, pagesOf } from '../../support/infra/alarm-evaluator.ts';
@@ -25,6 +25,14 @@ test.each<[string, (parts: Parts) => Partial<InboxProps>]>([
   [
     'a queue without dead letters',
     ({ stack }) => ({ queue: new Queue(stack, 'Incoming', { fifo: true, visibilityTimeout }) }),
+  ],
+  [
+    'a queue whose redrive policy was removed',
+    (parts) => {
+      const own = queue(parts, { fifo: true });
+      (own.node.defaultChild as CfnQueue).redrivePolicy = null;
+      return { queue: own };
+    },
   ],
   [
     'an imported queue',
