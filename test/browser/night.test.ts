@@ -36,9 +36,9 @@ it.each(['light', 'dark'] as const)('every view is accessible in the %s theme', 
   await see(page, '"customerId": 9007199254740993');
   await inspect(page, named('message', 'dark'));
   expect(await page.locator('.queue li').allTextContents()).toEqual([
-    'This messageFailed',
-    'order.shippedParked',
-    'order.placedParked',
+    'This messagem1Failed',
+    'order.shippedm2Parked',
+    'order.placedm3Parked',
   ]);
   expect(await page.getByRole('link', { name: 'Open trace' }).getAttribute('href')).toContain(
     '1-4bf92f35-77b34da6a3ce929d0e0e4736',
