@@ -48,12 +48,16 @@ export class StatementNames {
     return name;
   }
 
+  stop(): void {
+    this.#enabled = false;
+  }
+
   /** Learns from the error of a named statement. Returns true if its name was the cause, in which case it did not run. */
   recover(error: unknown): boolean {
     const refused = nameRefused(error);
     if (!refused && !statementOutdated(error)) return false;
     // After a refusal, something swaps or resets our sessions. A pooler finds its outdated statement by the text.
-    if (refused || this.#route === 'pooled') this.#enabled = false;
+    if (refused || this.#route === 'pooled') this.stop();
     // New names make every connection prepare it again.
     else this.#generation++;
     this.#names.clear();

@@ -2,6 +2,7 @@
 import { afterAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import { execute } from '../../../../../shared/engines/postgres/driver/execute.ts';
+import { statementName } from '../../../../../shared/engines/postgres/driver/prepared.ts';
 import { stopClock } from '../../../../support/clock.ts';
 import { createDatabase } from '../../../../support/database.ts';
 import { limits } from '../../../../support/inbox-rows.ts';
@@ -46,7 +47,12 @@ const NAME = /relaybox_[0-9a-f]{16}_0/;
 const SYNC = Buffer.from('S\0\0\0\x04');
 
 async function behindPooler(announces = announcement('transaction', 200), trustedMs = LONG_MS) {
-  const pooler = { announces, faults: [] as Fault[], requests: [] as string[] };
+  const pooler = {
+    announces,
+    faults: [] as Fault[],
+    requests: [] as string[],
+    rename: (text: string) => text,
+  };
   let fault: Fault | undefined;
   function answer(bytes: Buffer): Buffer {
     if (fault) return fault.answer;
@@ -62,7 +68,7 @@ async function behindPooler(announces = announcement('transaction', 200), truste
     const text = bytes.toString('latin1');
     pooler.requests.push(text);
     fault = pooler.faults[0]?.matches.test(text) ? pooler.faults.shift() : undefined;
-    return fault ? SYNC : bytes;
+    return fault ? SYNC : Buffer.from(pooler.rename(text), 'latin1');
   }
   const proxy = await tcpProxy(database.url, answer, request);
   const pool = connect({ url: proxy.url }, { max: 1, connectTimeoutMs: LONG_MS, trustedMs });
@@ -170,6 +176,29 @@ it.each([
   await execute(pool, add(2));
   expect(await ids()).toEqual([2]);
   expect(await kept()).toEqual([ADD]);
+});
+
+it.each([
+  ['the same parameters', 'DELETE FROM public.things WHERE id < $1 RETURNING name', 0],
+  ['a parameter of another type', 'DELETE FROM public.things WHERE now() < $1 RETURNING name', '2000-01-01'],
+])('a name that leads to another statement with %s does not run that one', async (_, text, value) => {
+  const { pooler, pool } = await behindPooler();
+  await execute(pool, add(1));
+  await execute(pool, { ...add(value), text });
+  pooler.rename = (request) => request.replaceAll(statementName(ADD), statementName(text));
+  await execute(pool, add(2));
+  pooler.requests = [];
+  await execute(pool, add(3));
+  expect(await ids()).toEqual([1, 2, 3]);
+  expect(pooler.requests.join()).not.toMatch(NAME);
+});
+
+it('a value that is really bad fails, and leaves naming on', async () => {
+  const { pooler, pool } = await behindPooler();
+  await expect(execute(pool, add('one'))).rejects.toMatchObject({ code: '22P02' });
+  pooler.requests = [];
+  await execute(pool, add(2));
+  expect(pooler.requests.join()).toMatch(NAME);
 });
 
 it('the ping of an idle connection touches no table', async () => {
