@@ -33,7 +33,7 @@ it('gives every option a value that begins like the version flag', () => {
   }
 });
 
-it.for(['-V', '--version', 'status -V', 'erase --key -V3k9 --version'])(
+it.for(['-V', '--version', 'status -V', 'help -V', 'erase --key -V3k9 --version'])(
   'prints the version for %s',
   (line) => {
     expect(parse(...line.split(' '))).toMatchObject({ output: `${makeProgram().version()}\n` });
