@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
 import { appOf, laptop } from '../support/laptop.ts';
+import { local } from '../support/local.ts';
+import { projectFolder } from '../support/project-folder.ts';
 
 test('--secrets supplies variables and the SDK, warns of another database, and prints no value', async () => {
   const url = 'postgres://app:hush@127.0.0.1:1/app';
@@ -30,4 +32,28 @@ test('--secrets supplies variables and the SDK, warns of another database, and p
   await app.says(/another database.*\n +Api: DATABASE_URL/);
   await app.stop();
   expect(app.output.text).not.toContain('hush');
+});
+
+test("a trigger's error that ends the start shows no value", async () => {
+  const Properties = {
+    Runtime: 'nodejs24.x',
+    Handler: 'index.handler',
+    Timeout: 300,
+    Code: { ZipFile: 'exports.handler = () => { throw new Error("Bad key " + process.env.KEY); };' },
+    Environment: { Variables: { KEY: '{{resolve:ssm:key}}' } },
+  };
+  const Resources = {
+    Seed: { Type: 'AWS::Lambda::Function', Properties },
+    Trigger: { Type: 'Custom::Trigger', Properties: { HandlerArn: { 'Fn::GetAtt': ['Seed', 'Arn'] } } },
+  };
+  const Shop = { type: 'aws:cloudformation:stack', properties: { templateFile: 'shop.json' } };
+  const cwd = projectFolder({
+    'secrets.json': JSON.stringify({ key: 'hush-hush' }),
+    'cdk.out/manifest.json': JSON.stringify({ artifacts: { Shop } }),
+    'cdk.out/shop.json': JSON.stringify({ Resources }),
+  });
+  const run = local(['--app', 'cdk.out', '--port', '0', '--json', '--secrets', 'secrets.json'], cwd);
+  expect(await run.ended).toBe(1);
+  expect(run.output.text).toContain('Seed: Error: Bad key ***');
+  expect(run.output.text).not.toContain('hush');
 });

@@ -155,7 +155,7 @@ test.each([true, false])("a function's output shows no secret, with verbose %s",
   const values = {
     long: 'hush'.repeat(99),
     pem: 'hush-one\nhush-two',
-    json: '{"key":"hush-field"}',
+    json: '{"key":"hush-field","oauth":{"token":"hush-nested"}}',
     on: 'true',
   };
   const lines: string[] = [];
@@ -165,6 +165,7 @@ test.each([true, false])("a function's output shows no secret, with verbose %s",
   });
   narrator.log('Api', JSON.stringify({ level: 'INFO', message: 'Read', ...values }));
   narrator.log('Api', 'hush-two is true');
+  narrator.log('Api', 'hush-nested has expired');
   narrator.invocation({
     functionName: 'Api',
     event: {},
