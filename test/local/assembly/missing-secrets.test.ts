@@ -25,14 +25,14 @@ const stack = {
   },
 };
 
-function read(values?: Record<string, string>) {
+function read(values?: Record<string, string>, stacks = [stack]) {
   const site = {
     sqsUrl: 'http://127.0.0.1:1',
     shared: false,
     secrets: values && new Map(Object.entries(values)),
   };
-  const app = readApp([stack], site, scratchFolder());
-  return { env: app.functions[0]?.env, warning: missingSecretsWarning([stack], site, app).join() };
+  const app = readApp(stacks, site, scratchFolder());
+  return { env: app.functions[0]?.env, warning: missingSecretsWarning(stacks, site, app).join() };
 }
 
 test('without a file, variables keep their placeholders, and the warning has the names on AWS', () => {
@@ -45,4 +45,15 @@ test('a file with those names fills the variables, and ends the warning', () => 
   const { env, warning } = read({ 'shop/key': 'hush', '/hosts': 'a,b' });
   expect(env).toMatchObject({ KEY: 'hush', HOSTS: 'a b', PLAIN: '/hosts' });
   expect(warning).toBe('');
+});
+
+test('the warning covers a function whose own name has a missing parameter in it', () => {
+  const named = structuredClone(stack);
+  Object.assign(named.Parameters, {
+    Stage: { Type: 'AWS::SSM::Parameter::Value<String>', Default: 'stage' },
+  });
+  Object.assign(named.Resources.Api.Properties, {
+    FunctionName: { 'Fn::Join': ['-', [{ Ref: 'Stage' }, 'api']] },
+  });
+  expect(read({}, [named]).warning).toContain('stage-api: KEY needs "shop/key"');
 });
