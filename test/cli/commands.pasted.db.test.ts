@@ -1,7 +1,10 @@
 /** Pastes each kind of command that we print into a shell, where it runs against the database. */
 import { spawnSync } from 'node:child_process';
-import { afterAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { makeProgram } from '../../cli/program.ts';
+import { catalog } from '../../infra/monitoring/catalog.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { Pager } from '../shared/operations/causes/pager.ts';
 import { cli, cliMain } from '../support/cli.ts';
 import { engine } from '../support/engine/engine.ts';
 import { failedColumns, operatingOn } from '../support/engine/operations.ts';
@@ -85,6 +88,59 @@ describe.for([
     const first = await outputOf('list', '--limit', '1');
     const second = paste(`relaybox list ${/add: (.*)/.exec(first)?.[1]}`);
     for (const id of ids) expect(second.includes(id)).toBe(!first.includes(id));
+  });
+
+  it('the option that continues a search', async () => {
+    const ids = [await row({ partition_key: AWKWARD }), await row({ partition_key: AWKWARD })];
+    const first = await outputOf('find', 'payload', '--limit', '1');
+    const second = paste(`relaybox find payload ${/add: (.*)/.exec(first)?.[1]}`);
+    const listed = (output: string) => output.match(/^[\da-f-]{36}/gm) ?? [];
+    expect([...listed(first), ...listed(second)].sort()).toEqual(ids.sort());
+  });
+
+  it('the options that widen a trace', async () => {
+    const ended = (days: number) => ({ state: 2, processed_at_utc: daysAgo(days) });
+    const id = await row({ ...ended(3), correlation_id: 'order-1' });
+    for (const days of [1, 2]) await row(ended(days));
+    const first = await outputOf('trace', 'order-1', '--rows', '1');
+    const ways = /add (--around \S+) \(earlier\) or (--rows \d+)/.exec(first)?.slice(1) ?? [];
+    expect(ways, first).toHaveLength(2);
+    expect(first).not.toContain(id);
+    expect(paste(`relaybox trace order-1 ${ways.join(' ')}`)).toContain(id);
+  });
+
+  it('the options that resume a replay', async () => {
+    const processed = { destination: 'orders', state: 2, processed_at_utc: daysAgo(1) };
+    const replay = 'replay --all --destination orders --since 2d --reason test --yes';
+    await row(processed);
+    const first = await outputOf(...replay.split(' '));
+    await row(processed);
+    paste(`relaybox ${replay} ${/same command with (.*)\. That/.exec(first)?.[1]}`);
+    expect(await db.count('outbox', { state: 0 })).toBe(2);
+  });
+
+  it('the migration that a schema lacks', async () => {
+    const names = ['--schema=-V it\'s #1 "$HOME" `id` !!', '--outbox-table=--json', '--inbox-table=in *'];
+    const advice = await outputOf('doctor', ...names);
+    const command = /Run "(relaybox migrate .*)" or deploy/.exec(advice)?.[1];
+    expect(command, advice).toBeDefined();
+    const meant = await cli(['migrate', ...names, '--sql'], env);
+    expect(paste(`${command} --sql`)).toBe(meant.stdout);
+  });
+
+  it("a cause's command", async () => {
+    onTestFinished(closeConnections);
+    const id = await row(failedColumns({ destination: AWKWARD, last_error: AWKWARD }));
+    const [page] = await new Pager(db.url).cycles();
+    expect(paste(String(page?.run).replace(' --function Maintain', ''))).toContain(id);
+  });
+
+  it('each command that an alarm says to run', () => {
+    const commands = Object.values(catalog).flatMap(
+      ({ todo }) => todo.match(/(?<=Run ")relaybox [^"]+/g) ?? [],
+    );
+    expect(commands).toContain('relaybox failed --group');
+    for (const command of new Set(commands)) expect(paste(command)).not.toBe('');
   });
 
   it.for([
