@@ -80,8 +80,14 @@ export const acceptedInApi: Accepted = {
     [/ defineMessages is gone or/, GENERIC],
     [/ TestRelaybox refuses/, ONLY_TYPE],
   ],
-  '0.11.0': [[/ defineMessages is gone or/, GENERIC]],
-  '0.12.0': [[/ defineMessages is gone or/, GENERIC]],
+  '0.11.0': [
+    [/ defineMessages is gone or/, GENERIC],
+    [/ TestRelaybox refuses/, ONLY_TYPE],
+  ],
+  '0.12.0': [
+    [/ defineMessages is gone or/, GENERIC],
+    [/ TestRelaybox refuses/, ONLY_TYPE],
+  ],
 };
 
 export const acceptedInCli: Accepted = {
