@@ -68,7 +68,7 @@ describe.skipIf(process.platform !== 'linux')('with --aws', () => {
     run.type(answer);
 
     expect(await run.code).toBe(1);
-    const price = /an idle trial costs about (\$[\d.]+ a day)/.exec(readFileSync('infra/README.md', 'utf8'));
+    const price = /as a trial \| about (\$[\d.]+ a day)/.exec(readFileSync('infra/README.md', 'utf8'));
     for (const fact of [ACCOUNT, 'eu-west-1', 'RelayboxTest-', price?.[1], 'Nothing was created'])
       expect(run.output()).toContain(fact);
     expect(account.actions).toEqual(READS);
