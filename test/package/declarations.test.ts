@@ -57,6 +57,7 @@ describe("the manual's blocks", () => {
   beforeAll(async () => {
     await install(project, [
       ...pinned('aws-cdk-lib', 'constructs', '@aws-sdk/client-eventbridge', '@aws-sdk/client-sns'),
+      ...pinned('@aws-sdk/client-secrets-manager'),
       ...pinned('@middy/core', '@types/aws-lambda', 'hono', '@nestjs/common', 'vitest', 'pg', '@types/pg'),
       ...pinned(
         '@mikro-orm/core',
