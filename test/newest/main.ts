@@ -76,7 +76,8 @@ try {
   copyCheckout(copy);
   npm(copy, 'pkg', 'delete', 'scripts.prepare', 'devDependencies.node');
   npm(copy, 'install');
-  npm(join(copy, 'test/.tools'), 'install', '--ignore-scripts');
+  npm(join(copy, 'test/.tools'), 'install', '--package-lock-only', '--ignore-scripts');
+  npm(copy, 'run', 'tools');
   for (const folder of ['.', 'test/.tools']) printVersions(copy, folder);
   runTests(copy, files);
 
