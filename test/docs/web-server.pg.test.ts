@@ -1,8 +1,10 @@
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
+import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { localAws, startSqs } from '../../local/stand-ins/sqs.ts';
 import { extract, withSources } from '../support/guides.ts';
 import { createMigratedDatabase } from '../support/migrated.ts';
 
@@ -36,4 +38,28 @@ test("the guide's web server finishes its request after SIGTERM, and ends withou
   expect(code, stderr).toBe(0);
   expect(stdout).toContain('answered');
   expect(stderr).not.toContain('RelayboxWarning');
+});
+
+test("the guide's server that only adds jobs stores one, wakes its handler, and runs no worker", async () => {
+  const db = await createMigratedDatabase();
+  onTestFinished(() => db.drop());
+  const sqs = await startSqs();
+  onTestFinished(() => sqs.stop());
+  const wakes = await sqs.createQueue('wakes');
+  const file = `${extract('run-outside-lambda')}/request-report.ts`;
+  writeFileSync(file, "await requestReport('R1');", { flag: 'a' });
+  const env = {
+    AWS_REGION: localAws.region,
+    AWS_ACCESS_KEY_ID: 'local',
+    AWS_SECRET_ACCESS_KEY: 'local',
+    AWS_EC2_METADATA_DISABLED: 'true',
+    AWS_ENDPOINT_URL: sqs.endpoint,
+    RELAYBOX_DATABASE_URL: db.url,
+    RELAYBOX_INBOX_WAKE_QUEUE_URLS: JSON.stringify({ 'report.due': wakes.url }),
+  };
+  await promisify(execFile)(process.execPath, [file], { env });
+  const jobs = await db.pool.query('SELECT external_message_id, processed_at_utc FROM inbox_messages');
+  expect(jobs.rows).toEqual([{ external_message_id: 'report/R1', processed_at_utc: null }]);
+  expect(await sqs.bodies(wakes)).toHaveLength(1);
+  expect((await db.pool.query('SELECT FROM relaybox_workers')).rowCount).toBe(0);
 });
