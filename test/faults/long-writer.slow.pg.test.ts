@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { Deadline } from '../../shared/core/deadline.ts';
@@ -28,15 +29,48 @@ it('beside a long writer, two relays publish each key in order, though commits a
   startRelay(broker);
   startRelay(broker);
 
+  await expectOrderedDelivery(published);
+  expect((await admin.query('SELECT FROM outbox_leases WHERE floor > 0')).rowCount).toBeGreaterThan(0);
+});
+
+it("the manual's vacuum of the leases does not wait for a dump, and shrinks the table while relays run", async () => {
+  const [, advised = ''] =
+    /`(VACUUM [^`]*outbox_leases)`/.exec(readFileSync('docs/performance.md', 'utf8')) ?? [];
+  const pages = async () =>
+    (await admin.query("SELECT pg_relation_size('outbox_leases')::int / 8192 AS n")).rows[0].n;
+  const dump = await admin.connect();
+  onTestFinished(() => dump.release(true));
+  await dump.query('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM outbox_leases');
+  const published: OutgoingMessage[] = [];
+  const broker = failingBroker(published);
+  startRelay(broker);
+  startRelay(broker);
+
+  await expectOrderedDelivery(published);
+  await admin.query(advised);
+  expect(await pages()).toBeGreaterThan(1);
+  await dump.query('COMMIT');
+
+  async function shrink() {
+    await until(() => published.length > 0, Boolean);
+    await until(
+      () => admin.query(advised).then(pages),
+      (count) => count === 1,
+    );
+  }
+  await Promise.all([expectOrderedDelivery(published), shrink()]);
+});
+
+/** Runs the producers, and takes their messages out of `published` once all have arrived. */
+async function expectOrderedDelivery(published: OutgoingMessage[]): Promise<void> {
   await Promise.all(Array.from({ length: PRODUCERS }, (_, producer) => produce(producer)));
   await until(() => published.length >= PRODUCERS * KEYS * ROUNDS, Boolean, patience.testTimeout);
 
-  const byKey = Map.groupBy(published, ({ partitionKey }) => partitionKey);
+  const byKey = Map.groupBy(published.splice(0), ({ partitionKey }) => partitionKey);
   expect(byKey.size).toBe(PRODUCERS * KEYS);
   for (const messages of byKey.values())
     expect(messages.map(({ payload }) => Number(payload))).toEqual([...Array(ROUNDS).keys()]);
-  expect((await admin.query('SELECT FROM outbox_leases WHERE floor > 0')).rowCount).toBeGreaterThan(0);
-});
+}
 
 /** Adds one message to each of its own keys in every transaction. Now and then, it lets the others commit first. */
 async function produce(producer: number): Promise<void> {
