@@ -40,14 +40,21 @@ test("the guide's web server finishes its request after SIGTERM, and ends withou
   expect(stderr).not.toContain('RelayboxWarning');
 });
 
-test("the guide's server that only adds jobs stores one, wakes its handler, and runs no worker", async () => {
+const withKnex = `import Knex from 'knex';
+const knex = Knex({ client: 'pg', connection: process.env.RELAYBOX_DATABASE_URL });
+await requestReport(knex, 'R1').finally(() => knex.destroy());`;
+
+test.each([
+  ['request-report.ts', "await requestReport('R1');"],
+  ['request-with-knex.ts', withKnex],
+])("the guide's %s stores a job, wakes its handler, and runs no worker", async (name, request) => {
   const db = await createMigratedDatabase();
   onTestFinished(() => db.drop());
   const sqs = await startSqs();
   onTestFinished(() => sqs.stop());
   const wakes = await sqs.createQueue('wakes');
-  const file = `${extract('run-outside-lambda')}/request-report.ts`;
-  writeFileSync(file, "await requestReport('R1');", { flag: 'a' });
+  const file = `${extract('run-outside-lambda')}/${name}`;
+  writeFileSync(file, request, { flag: 'a' });
   const env = {
     AWS_REGION: localAws.region,
     AWS_ACCESS_KEY_ID: 'local',
