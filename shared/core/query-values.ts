@@ -8,6 +8,8 @@ const quoted = fromFirstToLast(/["'«»„“”‘「]/, /["'«»“”’」]/
 const NUMBER = /(?<![\w(,$])-?\d[\w.:+-]*/g;
 /** Knex puts the statement before the server's message. */
 const STATEMENT = /^(?:select|insert|update|delete|with|merge)\s.*? - /is;
+/** Prisma may first quote the source around the call, which it marks with an arrow. The arguments come after that. */
+const PRISMA_ARGUMENTS = /(` invocation(?: in\n[^→]*→|(?! in\n[^→]*→)).{0,2000}?)\{\n.*?(?=\n\n\w|$)/s;
 
 /** More than an error's text can hold. */
 const KEPT = 5_000;
@@ -25,7 +27,7 @@ const SQL_SERVER: readonly [readonly number[], Mask][] = [
 /** For messages that have lost their code, as when an ORM or a handler has copied them. Quotes may be escaped as JSON. */
 const IN_ENGLISH: readonly Mask[] = [
   (text) => text.replace(/((?:\n|\\n)params: ).*/s, '$1***'), // Drizzle
-  (text) => text.replace(/(` invocation.{0,2000}?)\{\n.*?(?=\n\n\w|$)/s, '$1{ *** }'), // Prisma
+  (text) => text.replace(PRISMA_ARGUMENTS, '$1{ *** }'),
   // PostgreSQL
   fromFirstToLast(/(?<=invalid input (?:syntax|value) for [\w ."\\]{1,100}: )\\?"/, /"/g),
   fromFirstToLast(

@@ -177,6 +177,14 @@ test.each([
     'Invalid `db.user.create()` invocation in\n/a.js:2:1\n\n  1 const { db } = x\n→ 2 db.user.create({\n      email: "ada"\n    })\n\nUnknown argument',
     'Unknown argument',
   ],
+  [
+    'Invalid `db.user.create()` invocation in\n/a.js:2:1\n\n  1 async () => {\n→ 2 db.user.create(\nUnique constraint failed',
+    'Unique constraint failed',
+  ],
+  [
+    'Invalid `db.user.create()` invocation:\n\n{\n  name: "ada → b"\n}\n\nUnknown argument',
+    'Unknown argument',
+  ],
   ["Cannot insert duplicate key in object 'dbo.Users'. The duplicate key value is (ada).", 'dbo.Users'],
   ["Conversion failed when converting the nvarchar value 'ada' to data type int.", 'to data type int'],
 ])('cuts the values from %j and keeps the explanation', (message, kept) => {
