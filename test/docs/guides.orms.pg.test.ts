@@ -19,13 +19,15 @@ const box = await testRelaybox({ url: inject('postgresUrl'), migrations });
 const prisma = await generatePrisma(7);
 afterAll(() => box.close().then(prisma.remove));
 
-function load(name: string) {
+function project(): string {
   const folder = extract('use-an-orm');
   writeFileSync(`${folder}/tsconfig.json`, '{ "compilerOptions": { "experimentalDecorators": true } }');
   cpSync(`${prisma.folder}/generated`, `${folder}/generated`, { recursive: true });
   linkTool(folder, '@prisma/client');
-  return import(`${folder}/${name}.ts`);
+  return folder;
 }
+
+const load = (name: string) => import(`${project()}/${name}.ts`);
 
 const byHandler = (name: string) => async (id: string) => {
   const { outcome, reason } = await box.deliver((await load(name)).handler, 'order.placed', {}, { id });
@@ -96,6 +98,32 @@ test("Drizzle's recipe compiles, and fromDrizzle takes only a transaction", asyn
     void js.transaction(async (tx) => fromDrizzle(tx));
     // @ts-expect-error
     fromDrizzle(db);`;
+  writeFileSync(`${folder}/use.ts`, withSources(program));
+  expect(await compile(`${folder}/use.ts`)).toBe('');
+});
+
+test("the ORMs' functions keep the types of the application's models", async () => {
+  const folder = project();
+  const program = `import './with-prisma.ts';
+    import { mikroOrmManager, type PostgresTx, prismaOn, sequelizeOn } from 'relaybox/postgres/lambda';
+    import type { PrismaClient } from './generated/client.ts';
+    import { Order, orm } from './with-mikro-orm.ts';
+    import { sequelize } from './with-sequelize.ts';
+    declare const tx: PostgresTx;
+    declare const client: PrismaClient;
+    const prisma = await prismaOn(() => client, tx);
+    // @ts-expect-error
+    prisma.orders.create({ data: { id: 1 } });
+    const extended = await prismaOn(() => client.$extends({ client: { own: () => 1 } }), tx);
+    export const own: number = extended.own();
+    const em: typeof orm.em = await mikroOrmManager(orm, tx);
+    // @ts-expect-error
+    em.create(Order, { id: 1 });
+    export const db: typeof sequelize = await sequelizeOn(sequelize, tx);
+    // @ts-expect-error
+    await mikroOrmManager(orm.em, tx);
+    // @ts-expect-error
+    await prismaOn(client, tx);`;
   writeFileSync(`${folder}/use.ts`, withSources(program));
   expect(await compile(`${folder}/use.ts`)).toBe('');
 });

@@ -1,13 +1,9 @@
 import { createHmac } from 'node:crypto';
-import { cpSync } from 'node:fs';
 import { Kysely, PostgresDialect } from 'kysely';
 import pg from 'pg';
 import { afterAll, beforeEach, expect, inject, onTestFinished, test, vi } from 'vitest';
 import { testRelaybox } from '../../shared/testing/index.ts';
-import { compile } from '../support/compile.ts';
 import { extract } from '../support/guides.ts';
-import { generatePrisma } from '../support/prisma.ts';
-import { linkTool } from '../support/tools.ts';
 
 const box = await testRelaybox({
   url: inject('postgresUrl'),
@@ -109,25 +105,9 @@ test('the examples of typed messages run', async () => {
   expect(box.logs.map(({ message }) => message)).toEqual(expect.arrayContaining(['Invoiced', 'Paid']));
 });
 
-test('the examples of ORMs run', async () => {
-  const folder = extract('use-an-orm');
-  const prisma = await generatePrisma(7);
-  cpSync(`${prisma.folder}/generated`, `${folder}/generated`, { recursive: true });
-  await prisma.remove();
-  linkTool(folder, '@prisma/client');
-  expect(await compile(`${folder}/with-prisma.ts`)).toBe('');
-  await (await import(`${folder}/place-order.ts`)).placeOrder(
-    new Kysely({ dialect: new PostgresDialect({ pool }) }),
-    'own',
-  );
-  await (await import(`${folder}/with-drizzle.ts`)).handler({ id: 'drizzle' }, box.context());
-  expect(await box.added()).toMatchObject([{ payload: { id: 'own' } }, { payload: { id: 'drizzle' } }]);
-  for (const id of ['kysely', 'knex', 'typeorm', 'prisma']) {
-    const { handler } = await import(`${folder}/with-${id}.ts`);
-    expect(await box.deliver(handler, 'order.placed', {}, { id })).toMatchObject({
-      outcome: 'processed',
-      reason: undefined,
-    });
-  }
-  expect(await box.query('SELECT FROM orders')).toHaveLength(6);
+test("the example of an ORM's own transaction runs", async () => {
+  const { placeOrder } = await import(`${extract('use-an-orm')}/place-order.ts`);
+  await placeOrder(new Kysely({ dialect: new PostgresDialect({ pool }) }), 'own');
+  expect(await box.added()).toMatchObject([{ payload: { id: 'own' } }]);
+  expect(await box.query('SELECT id FROM orders')).toEqual([{ id: 'own' }]);
 });

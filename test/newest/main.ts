@@ -14,7 +14,9 @@ const DRIZZLE_1 = 'drizzle-orm@1.0.0-rc.6 || ^1.0.0';
 /** Each entry is the start of a path in `test/`. */
 const ORMS = [
   'docs/guides.orms.',
+  'orms/',
   'shared/engines/postgres/adapters.',
+  'shared/engines/postgres/orms/',
   'shared/transaction/abort.orms.',
   'shared/transaction/nesting.',
 ];

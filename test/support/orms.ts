@@ -37,11 +37,11 @@ export interface Orm {
 }
 
 const orders = pgTable('orders', { id: text().primaryKey() });
-const Order = new EntitySchema<{ id: string }>({
+export const TypeOrmOrder = new EntitySchema<{ id: string }>({
   name: 'orders',
   columns: { id: { type: 'text', primary: true } },
 });
-const entitiesOnly = new DataSource({ type: 'postgres', entities: [Order] });
+const entitiesOnly = new DataSource({ type: 'postgres', entities: [TypeOrmOrder] });
 type Tables = { orders: { id: string } };
 
 interface Prisma extends PrismaTransaction {
@@ -64,14 +64,17 @@ async function bySavepoint<T>(
   });
 }
 
-const onDrizzle = (db: PgDatabase<PgQueryResultHKT>, executor = () => fromDrizzle(db as never)): Session => ({
+export const onDrizzle = (
+  db: PgDatabase<PgQueryResultHKT>,
+  executor = () => fromDrizzle(db as never),
+): Session => ({
   insert: (id) => db.insert(orders).values({ id }),
   run: (text) => db.execute(text),
   transaction: (work) => db.transaction((tx) => work(onDrizzle(tx, () => fromDrizzle(tx)))),
   executor,
 });
 
-const onKysely = (db: Kysely<Tables>): Session => ({
+export const onKysely = (db: Kysely<Tables>): Session => ({
   insert: (id) => db.insertInto('orders').values({ id }).execute(),
   run: (text) => sql.raw(text).execute(db),
   transaction: (work) =>
@@ -84,21 +87,21 @@ const onKysely = (db: Kysely<Tables>): Session => ({
   executor: () => fromKysely(db),
 });
 
-const onKnex = (db: Knex): Session => ({
+export const onKnex = (db: Knex): Session => ({
   insert: (id) => db('orders').insert({ id }),
   run: (text) => db.raw(text),
   transaction: (work) => db.transaction((trx) => work(onKnex(trx))),
   executor: () => fromKnex(db),
 });
 
-const onTypeOrm = (manager: EntityManager): Session => ({
-  insert: (id) => manager.insert(Order, { id }),
+export const onTypeOrm = (manager: EntityManager): Session => ({
+  insert: (id) => manager.insert(TypeOrmOrder, { id }),
   run: (text) => manager.query(text),
   transaction: (work) => manager.transaction((inner) => work(onTypeOrm(inner))),
   executor: () => fromTypeOrm(manager),
 });
 
-const onPrisma = (db: Prisma): Session => ({
+export const onPrisma = (db: Prisma): Session => ({
   insert: (id) => db.orders.create({ data: { id } }),
   run: (text) => db.$queryRawUnsafe(text),
   transaction: (work) =>
@@ -113,13 +116,22 @@ const onPrisma = (db: Prisma): Session => ({
 const kysely = (dialect: Dialect) =>
   onKysely(new Kysely<Tables>({ dialect, plugins: [new CamelCasePlugin()] }));
 
+/** Opens an ORM on a `pg` pool of its own. */
+export function ownPool<Db>(make: (pool: pg.Pool) => Db) {
+  return async (url: string, max?: number) => {
+    const pool = new pg.Pool({ connectionString: url, max });
+    pool.on('error', () => undefined);
+    const db = make(pool);
+    return [() => db, () => pool.end()] as const;
+  };
+}
+
 function overPg(name: string, make: (pool: pg.Pool) => Session): Orm {
   return {
     name,
     async open(url, max) {
-      const pool = new pg.Pool({ connectionString: url, max });
-      pool.on('error', () => undefined);
-      return [make(pool), () => pool.end()];
+      const [session, close] = await ownPool(make)(url, max);
+      return [session(), close];
     },
     inside: async (tx) => make(asPool(tx)),
   };
@@ -163,7 +175,7 @@ export const orms: readonly Orm[] = [
         type: 'postgres',
         url,
         poolSize: max,
-        entities: [Order],
+        entities: [TypeOrmOrder],
       }).initialize();
       return [onTypeOrm(source.manager), () => source.destroy()];
     },

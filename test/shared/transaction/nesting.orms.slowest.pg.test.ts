@@ -3,19 +3,17 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { postgresOutbox } from '../../../shared/engines/postgres/index.ts';
 import { closeConnections } from '../../../shared/lambda/postgres/index.ts';
+import { recipesAsOrms } from '../../orms/libraries/index.ts';
 import { entries } from '../../support/entries.ts';
 import { createMigratedDatabase } from '../../support/migrated.ts';
-import { orms, prisma, type Session } from '../../support/orms.ts';
-import { generatePrisma } from '../../support/prisma.ts';
+import { orms, type Session } from '../../support/orms.ts';
 import { programs, programTables, runProgram, type Shape, type Step } from '../../support/programs.ts';
 
 const numRuns = Number(process.env['RELAYBOX_TEST_PROGRAMS'] ?? 20);
-const [db, six, seven] = await Promise.all([createMigratedDatabase(), generatePrisma(6), generatePrisma(7)]);
-const libraries = [...orms, await prisma(6, six.folder), await prisma(7, seven.folder)].filter(
-  ({ inside, name }) => inside && !name.includes('mapper'),
-);
+const db = await createMigratedDatabase();
+const libraries = [...(await recipesAsOrms()), ...orms.filter(({ name }) => name.includes('bare'))];
 await db.pool.query(programTables);
-afterAll(() => closeConnections().then(() => Promise.all([db.drop(), six.remove(), seven.remove()])));
+afterAll(() => closeConnections().then(db.drop));
 
 const plainOutbox = postgresOutbox();
 const message = (payload: number) => ({ destination: 'orders', messageType: 'order.placed', payload });

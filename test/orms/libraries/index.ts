@@ -1,0 +1,48 @@
+import { afterAll } from 'vitest';
+import type { Orm } from '../../support/orms.ts';
+import { generatePrisma } from '../../support/prisma.ts';
+import { type Library, recipeOf } from '../library.ts';
+import { drizzleLibrary } from './drizzle.ts';
+import { knexLibrary } from './knex.ts';
+import { kyselyLibrary } from './kysely.ts';
+import { mikroOrmLibrary } from './mikro-orm.ts';
+import { PRISMA_MODELS, prismaLibrary } from './prisma.ts';
+import { sequelizeLibrary } from './sequelize.ts';
+import { typeOrmLibrary } from './typeorm.ts';
+
+async function generated(major: 6 | 7): Promise<Library> {
+  const { folder, remove } = await generatePrisma(major, PRISMA_MODELS);
+  afterAll(remove);
+  return await prismaLibrary(major, folder);
+}
+
+/** Every ORM of the manual. Call it at the top of a test file. */
+export async function allLibraries(): Promise<Library[]> {
+  const prismas = await Promise.all([generated(6), generated(7)]);
+  return [
+    drizzleLibrary,
+    knexLibrary,
+    kyselyLibrary,
+    mikroOrmLibrary,
+    ...prismas,
+    sequelizeLibrary,
+    typeOrmLibrary,
+  ];
+}
+
+/** The recipes, in the form of the other setups in `test/support/orms.ts`. */
+export async function recipesAsOrms(): Promise<Required<Orm>[]> {
+  const found: Required<Orm>[] = [];
+  for (const library of await allLibraries()) {
+    const onTx = await recipeOf(library);
+    found.push({
+      name: library.name,
+      async open(url) {
+        const [newDb, close] = await library.open(url);
+        return [library.session(newDb()), close];
+      },
+      inside: (tx) => onTx(tx, async (db) => library.session(db)),
+    });
+  }
+  return found;
+}
