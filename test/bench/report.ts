@@ -102,6 +102,14 @@ export interface ColdRow {
   readonly ratio: number;
 }
 
+/** The CPU time of a transaction through an ORM on `tx`. */
+export interface OrmRow {
+  readonly name: string;
+  readonly cpuMs: number;
+  /** Divided by the time on its own pool. */
+  readonly ratio: number;
+}
+
 /** The time from a commit until a host delivers its message. */
 export interface Latency {
   readonly table: 'alone' | 'uneven' | 'hosts';
@@ -122,6 +130,7 @@ export interface Report {
   readonly wakes: readonly WakeRow[];
   readonly bursts: readonly BurstRow[];
   readonly coldStarts: readonly ColdRow[];
+  readonly orms: readonly OrmRow[];
   readonly latencies: readonly Latency[];
   readonly races: readonly RaceRow[];
   /** Undefined unless the everyday scenario ran. */

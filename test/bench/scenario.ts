@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import pg from 'pg';
 import type { Counts } from '../../scripts/cost/counts.ts';
-import type { Burden, BurstRow, ColdRow, Latency, RaceRow, Speed, Table, WakeRow } from './report.ts';
+import type { Burden, BurstRow, ColdRow, Latency, OrmRow, RaceRow, Speed, Table, WakeRow } from './report.ts';
 
 /** Every file in `scenarios/` exports one of these as `scenario`. The file's name is what `--only` takes. */
 export type Scenario = (bench: Bench) => Promise<void>;
@@ -48,6 +48,8 @@ export interface Bench {
   burst(row: BurstRow): void;
   /** Adds a row to the table of cold starts. */
   coldStart(row: ColdRow): void;
+  /** Adds a row to the table of ORMs. */
+  orm(row: OrmRow): void;
   /** Adds a row to a table of latencies on hosts, with the median and the 99th percentile of its samples. */
   latency(table: Latency['table'], name: string, network: string, samplesMs: readonly number[]): void;
   /** Records a goal, which fails the run if it is missed. */
