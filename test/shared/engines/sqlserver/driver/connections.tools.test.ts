@@ -1,6 +1,6 @@
 import { createServer, type Socket } from 'node:net';
 import sql from 'mssql';
-import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { DatabaseUnavailable, TransactionError } from '../../../../../shared/core/errors.ts';
 import {
   poolConfig,
@@ -29,9 +29,6 @@ async function world(
 ): Promise<{ readonly server: TdsServer; readonly database: SqlServerDatabase; skip(ms: number): void }> {
   // Logins and pings have limits of a few seconds.
   const skip = stopClock();
-  // The driver's pool goes on by timers of 0 ms.
-  const ticking = setInterval(skip, 5, 0);
-  onTestFinished(() => clearInterval(ticking));
   const server = await tdsServer(answer);
   const database = connect({ url: `sqlserver://sa:secret@127.0.0.1:${server.port}/app` }, options);
   ending.push(
