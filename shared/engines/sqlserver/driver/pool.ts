@@ -120,10 +120,18 @@ export class LivingPool extends HookedPool {
       if (error instanceof DatabaseUnavailable) {
         this.#abandoned.add(borrower);
         if (this.#lent.has(borrower)) this.#deaths++;
-        this.connectionOf(borrower)?.close();
+        this.cutOff(borrower);
       }
       throw error;
     }
+  }
+
+  /** Closes the borrower's connection, even during a request. */
+  cutOff(borrower: object): void {
+    const connection = this.connectionOf(borrower);
+    // Otherwise tedious reads on in an answer that has arrived, misses its request at the end, and ends the process.
+    connection?.cancel();
+    connection?.close();
   }
 
   /** Closes all connections. */

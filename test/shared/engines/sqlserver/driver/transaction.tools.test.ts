@@ -159,6 +159,18 @@ test('a handler that returns before its writes fails, and their rejections do no
   expect(await sent()).toBe('rollback');
 });
 
+// Vitest fails the run for an uncaught exception.
+test('a cut in the middle of an answer does not end the process, and frees its connection', async () => {
+  const begin = await start((request) => (request.includes('written') ? { error: 2627 } : undefined));
+  const { transaction, tx, pool } = await begin();
+  const request = Object.assign(tx.request(), { stream: true });
+  const ended = request.on('error', () => undefined).query('INSERT written');
+  await once(request, 'error');
+  await transaction.destroy();
+  await ended;
+  expect(pool.borrowed).toBe(0);
+});
+
 test('a request that the driver refuses does not hold up a nested rollback', async () => {
   const { transaction, tx, sent } = await (await start())();
   await tx.begin();
