@@ -16,6 +16,8 @@ export interface TdsReply {
   readonly number?: number;
   /** Another name for that number. */
   readonly column?: string;
+  /** Several result sets instead. Each has its column's name, and then the numbers of its rows. */
+  readonly sets?: readonly (readonly [column: string, ...numbers: number[]])[];
   readonly error?: number | readonly number[];
   readonly silent?: boolean;
   /** The statement began a transaction and left it open. */
@@ -121,7 +123,9 @@ function replied(request: TdsRequest, reply: TdsReply): Buffer {
   if (reply.ended === 'commit and begin') parts.push(change(9), change(8, 2));
   if (request.kind === 'begin' && !reply.error) parts.push(change(8));
   if (request.kind === 'login' && !reply.error) parts.push(loginAck);
-  if (reply.number !== undefined) parts.push(row(reply.number, reply.column));
+  for (const [column, ...numbers] of reply.sets ?? [])
+    parts.push(rows(numbers, column), done(0xff, 0x11, numbers.length));
+  if (reply.number !== undefined) parts.push(rows([reply.number], reply.column));
   if (reply.number !== undefined && request.kind === 'rpc') parts.push(done(0xff, 0x11, 1));
   const status = request.kind === 'cancel' ? 0x20 : reply.error === undefined ? 0 : 0x02;
   return Buffer.concat([...parts, done(request.kind === 'rpc' ? 0xfe : 0xfd, status)]);
@@ -161,15 +165,15 @@ function change(type: 8 | 9 | 10, number = 1): Buffer {
   return token(0xe3, Buffer.from(type === 8 ? [type, ...id, 0] : [type, 0, ...id]));
 }
 
-function row(value: number, column = 'n'): Buffer {
-  const number = Buffer.alloc(4);
-  number.writeInt32LE(value);
-  return Buffer.concat([
-    Buffer.from([0x81, 1, 0, 0, 0, 0, 0, 0, 0, 0x26, 4]),
-    text(column),
-    Buffer.from([0xd1, 4]),
-    number,
-  ]);
+function rows(values: readonly number[], column = 'n'): Buffer {
+  const head = Buffer.from([0x81, 1, 0, 0, 0, 0, 0, 0, 0, 0x26, 4]);
+  return Buffer.concat([head, text(column), ...values.map(row)]);
+}
+
+function row(value: number): Buffer {
+  const bytes = Buffer.from([0xd1, 4, 0, 0, 0, 0]);
+  bytes.writeInt32LE(value, 2);
+  return bytes;
 }
 
 function done(type: number, status: number, rows = 0): Buffer {

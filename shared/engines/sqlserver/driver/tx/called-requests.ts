@@ -1,3 +1,5 @@
+import type { EventEmitter } from 'node:events';
+
 /** The callback with which a request asks for its connection. */
 export type Borrow<Connection = unknown> = (
   error: Error | null,
@@ -6,7 +8,7 @@ export type Borrow<Connection = unknown> = (
 ) => void;
 
 interface Call {
-  readonly request: object;
+  readonly request: EventEmitter;
   /** Set once the call has a place in the queue. */
   resolve?: (borrow: Borrow | undefined) => void;
 }
@@ -18,21 +20,26 @@ interface Call {
 export class CalledRequests {
   readonly #calls = new Set<Call>();
 
-  /** Call this after mssql's method, so that mssql's own `setImmediate` comes first. */
-  add(request: object): void {
+  /**
+   * Call this after mssql's method, so that mssql's own `setImmediate` comes first. Resolves once the request has asked.
+   */
+  add(request: EventEmitter): Promise<void> {
     const call: Call = { request };
     this.#calls.add(call);
-    setImmediate(() => {
-      this.#calls.delete(call);
-      call.resolve?.(undefined);
-    });
+    return new Promise((asked) =>
+      setImmediate(() => {
+        this.#calls.delete(call);
+        call.resolve?.(undefined);
+        asked();
+      }),
+    );
   }
 
   /**
    * Gives each called request its place in the transaction's queue now. `asked` resolves to the request's callback when
    * mssql asks for the connection. It resolves to undefined if mssql refuses the request before that.
    */
-  reserve(enqueue: (request: object, asked: Promise<Borrow | undefined>) => void): void {
+  reserve(enqueue: (request: EventEmitter, asked: Promise<Borrow | undefined>) => void): void {
     for (const call of this.#calls) {
       if (call.resolve) continue;
       const { promise, resolve } = Promise.withResolvers<Borrow | undefined>();

@@ -179,6 +179,14 @@ test('a request that the driver refuses does not hold up a nested rollback', asy
   expect(await sent()).toBe('SAVE TRAN, ROLLBACK TRAN, commit');
 });
 
+test('a refused bulk load does not keep the request behind it from ending', async () => {
+  const { transaction, tx } = await (await start())();
+  await tx.query('INSERT deadlocked', []).catch(() => undefined);
+  const outcomes = await Promise.allSettled([requests['a bulk load'](tx), requests['a query'](tx)]);
+  await transaction.rollback();
+  expect(outcomes).toMatchObject([{ reason: { code: 'ENOTBEGUN' } }, { reason: { code: 'ENOTBEGUN' } }]);
+});
+
 describe('a prepared statement', () => {
   test('runs in its transaction', async () => {
     const { transaction, tx, sent } = await (await start())();
