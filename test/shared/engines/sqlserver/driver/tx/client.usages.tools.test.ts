@@ -138,6 +138,31 @@ describe.each(Object.entries(sqlServerEntries))('in %s', (_, enter) => {
     expect(await outcome((tx) => use(tx, 'refused').catch(() => later(tx)))).toBe('refused, later, commit');
   });
 
+  test.each(Object.entries(usages))(
+    '%s reports a rollback by the server, and commits nothing',
+    async (_, use) => {
+      const { outcome } = await start();
+      // A handler runs a deadlock's victim again.
+      expect(await outcome((tx) => use(tx, 'deadlocked'))).toMatch(/^deadlocked(, deadlocked)* throws 1205$/);
+      expect(await outcome((tx) => use(tx, 'deadlocked').catch(ignore))).toMatch(
+        /^deadlocked throws (The transaction was rolled back before|The message stays)/,
+      );
+    },
+  );
+
+  test('tx has the events of its nested transactions, and of a rollback by the server', async () => {
+    const { outcome } = await start();
+    const events: string[] = [];
+    await outcome(async (tx) => {
+      for (const name of ['begin', 'commit', 'rollback'])
+        tx.on(name, (...args) => events.push([name, ...args].join(' ')));
+      await tx.begin().then(() => tx.commit());
+      await tx.begin().then(() => tx.rollback());
+      await tx.query('INSERT deadlocked', []).catch(ignore);
+    });
+    expect(events).toEqual(['begin', 'commit', 'begin', 'rollback false', 'rollback true']);
+  });
+
   test('a request that was cancelled before its start sends nothing, and the rest commits', async () => {
     const { outcome } = await start();
     const work: Work = async (tx) => {

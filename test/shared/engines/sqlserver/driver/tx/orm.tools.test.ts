@@ -1,16 +1,19 @@
 import middy from '@middy/core';
 import knex from 'knex';
+import { Kysely, MssqlDialect } from 'kysely';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { readSettings } from '../../../../../../shared/lambda/settings/environment.ts';
 import {
   asPool,
   closeConnections,
+  kyselyConfig,
   type SqlServerTx,
   TransactionError,
   transactional,
 } from '../../../../../../shared/lambda/sqlserver/index.ts';
 import { lambdaContext } from '../../../../../../shared/testing/events.ts';
 import { errorWith } from '../../../../../support/errors.ts';
+import { entryServer, sqlServerEntries, type Work } from '../../../../../support/sqlserver-entries.ts';
 import { nestedWork, sqlServerOrms } from '../../../../../support/sqlserver-orms.ts';
 import { tdsServer } from '../../../../../support/tds-server.ts';
 
@@ -114,4 +117,64 @@ test('BEGIN TRANSACTION through tx.query opens a savepoint', async () => {
     });
   };
   expect(await sent(work)).toBe(NESTED);
+});
+
+describe('after a rollback by the server', () => {
+  const knexOn = (tx: SqlServerTx) => knex({ client: 'mssql', connectionPool: asPool(tx) });
+  const transactions: Record<string, Work> = {
+    "Knex's transaction in another": (tx) =>
+      knexOn(tx).transaction((outer) => outer.transaction((inner) => inner.raw('INSERT victim'))),
+    "Knex's transaction whose rollback waits behind the victim": (tx) =>
+      knexOn(tx).transaction(async (trx) => {
+        tx.query('INSERT victim', []).catch(() => undefined);
+        await trx.rollback(Object.assign(new Error('Changed my mind'), { number: 1205 }));
+      }),
+    async "Kysely's savepoint"(tx) {
+      const db = new Kysely<{ victim: { id: number } }>({ dialect: new MssqlDialect(kyselyConfig(tx)) });
+      const trx = await (await db.startTransaction().execute()).savepoint('mine').execute();
+      try {
+        await trx.insertInto('victim').values({ id: 1 }).execute();
+      } finally {
+        await trx.rollbackToSavepoint('mine').execute();
+        await trx.rollback().execute();
+      }
+    },
+  };
+  for (const [name, open] of Object.entries(sqlServerOrms))
+    transactions[`${name}'s transaction`] = async (tx) =>
+      (await open(tx)).transaction(async (insert) => insert('victim'));
+
+  /** Only the first victim is one. */
+  function start() {
+    let victims = 0;
+    return entryServer(['victim', 'later'], ({ includes }) =>
+      includes('victim') && ++victims === 1 ? { error: 1205, ended: 'rollback' } : undefined,
+    );
+  }
+
+  describe.each(Object.entries(transactions))('%s', (_, work) => {
+    test('throws the error that caused it', async () => {
+      const { settings } = await start();
+      await expect(sqlServerEntries.withTransaction(work, settings)).rejects.toMatchObject({ number: 1205 });
+    });
+
+    test('lets nothing follow, even if that error is caught', async () => {
+      const { settings, sent } = await start();
+      const goOn: Work = async (tx) => {
+        await work(tx).catch(() => undefined);
+        await tx.query('INSERT later', []).catch(() => undefined);
+      };
+      await expect(sqlServerEntries.withTransaction(goOn, settings)).rejects.toThrow(TransactionError);
+      expect(sent()).toBe('victim');
+    });
+  });
+
+  test.each(Object.keys(sqlServerOrms))(
+    "a handler runs %s's deadlocked transaction again at once",
+    async (name) => {
+      const { settings, sent } = await start();
+      await sqlServerEntries['a handler'](transactions[`${name}'s transaction`], settings);
+      expect(sent()).toBe('victim, victim, commit');
+    },
+  );
 });
