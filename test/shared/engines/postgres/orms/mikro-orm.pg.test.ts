@@ -8,6 +8,7 @@ import {
 } from '../../../../../shared/lambda/postgres/index.ts';
 import { readSettings } from '../../../../../shared/lambda/settings/environment.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
+import { watchWarnings } from '../../../../support/warnings.ts';
 
 const db = await createMigratedDatabase();
 await db.pool.query(
@@ -70,6 +71,18 @@ test("the manager has the ORM's filters, subscribers and parsers, and tx keeps i
   });
   expect(read).toEqual([1, [{ n: 1n }], [{ n: '1' }]]);
   expect(afterCreate).toHaveBeenCalledTimes(2);
+});
+
+test('the schema in the URL counts before the ORM has connected', async () => {
+  await db.pool.query('CREATE SCHEMA acme; CREATE TABLE acme.shop (id text)');
+  await run(ormWith({ clientUrl: `${db.url}?schema=acme` }), (em) => em.insert(Shop, { id: 'a' }));
+  expect((await db.pool.query('SELECT FROM acme.shop')).rowCount).toBe(1);
+});
+
+test('warns that it skips a hook for each borrowed connection', async () => {
+  const warnings = watchWarnings();
+  await run(ormWith({ onReserveConnection() {} }), String);
+  expect(warnings()).toEqual([expect.stringMatching(/onReserveConnection.*SET LOCAL/)]);
 });
 
 test('refuses settings that would stay on the connection', async () => {

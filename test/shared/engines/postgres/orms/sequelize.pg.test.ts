@@ -8,13 +8,18 @@ import {
 } from '../../../../../shared/lambda/postgres/index.ts';
 import { readSettings } from '../../../../../shared/lambda/settings/environment.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
+import { watchWarnings } from '../../../../support/warnings.ts';
 
 const [db, other] = await Promise.all([createMigratedDatabase(), createMigratedDatabase()]);
 afterAll(() => closeConnections().then(() => Promise.all([db.drop(), other.drop()])));
 
-function service() {
-  const sequelize = new Sequelize({ dialect: 'postgres', logging: false });
+function unconnected(options = {}): Sequelize {
+  const sequelize = new Sequelize({ dialect: 'postgres', logging: false, ...options });
   sequelize.addHook('beforeConnect', () => Promise.reject(new Error('Sequelize tried to connect')));
+  return sequelize;
+}
+
+function service(sequelize = unconnected()) {
   return (work, { url } = db) =>
     withTransaction(async ({ tx }) => await work(await sequelizeOn(sequelize, tx), tx), {
       settings: readSettings({ RELAYBOX_DATABASE_URL: url }),
@@ -59,6 +64,45 @@ test('tx keeps its own parsers, and can set the isolation level after the call',
     return [(await one(handle, text)).day, (await tx.query(text)).rows[0].day];
   });
   expect(read).toEqual([expect.any(String), expect.any(Date)]);
+});
+
+test("a process's first statement can set the isolation level", async () => {
+  const read = await service()(async (handle) => {
+    await handle.query('SET TRANSACTION ISOLATION LEVEL SERIALIZABLE');
+    return await one(handle, 'SHOW transaction_isolation');
+  });
+  expect(read).toEqual({ transaction_isolation: 'serializable' });
+});
+
+test('an enum that the instance has created again is still read as one', async () => {
+  const sequelize = new Sequelize(db.url, { logging: false });
+  onTestFinished(() => sequelize.close());
+  const Pet = sequelize.define('pets', { kinds: DataTypes.ARRAY(DataTypes.ENUM('cat')) });
+  for (const _ of [1, 2]) {
+    await db.pool.query('DROP TABLE IF EXISTS pets; DROP TYPE IF EXISTS enum_pets_kinds');
+    await Pet.sync();
+    await Pet.create({ kinds: ['cat'] });
+    expect(await service(sequelize)((handle) => one(handle, 'SELECT kinds FROM pets'))).toEqual({
+      kinds: ['cat'],
+    });
+  }
+});
+
+test('a transaction works with prependSearchPath', async () => {
+  await db.pool.query('CREATE SCHEMA acme; CREATE TABLE acme.notes (id int)');
+  const run = service(unconnected({ dialectOptions: { prependSearchPath: true } }));
+  await run((handle) =>
+    handle.transaction((transaction) =>
+      handle.query('INSERT INTO notes VALUES (1)', { transaction, searchPath: 'acme' }),
+    ),
+  );
+  expect((await db.pool.query('SELECT FROM acme.notes')).rowCount).toBe(1);
+});
+
+test('warns that it skips a hook for each borrowed connection', async () => {
+  const warnings = watchWarnings();
+  await service(unconnected({ hooks: { afterPoolAcquire() {} } }))(String);
+  expect(warnings()).toEqual([expect.stringMatching(/afterPoolAcquire.*SET LOCAL/)]);
 });
 
 test("a query ignores another message's transaction that useCLS offers, and joins its own", async () => {
