@@ -1,3 +1,6 @@
+import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { PrismaPg } from '@prisma/adapter-pg';
 import pg from 'pg';
 import { PrismaPg as PrismaPg6 } from 'prisma6-adapter-pg';
@@ -7,7 +10,6 @@ import { readSettings } from '../../../../../shared/lambda/settings/environment.
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
 import { LONG_MS } from '../../../../support/patience.ts';
 import { generatePrisma } from '../../../../support/prisma.ts';
-import { watchWarnings } from '../../../../support/warnings.ts';
 
 /** Prisma reads each relation with a statement of its own. The table of `broken` has a type that it cannot read. */
 const MODELS = `
@@ -51,12 +53,16 @@ const orders = async () =>
 const create = (prisma, id: string) => prisma.orders.create({ data: { id } });
 const transactionOptions = { maxWait: LONG_MS, timeout: LONG_MS };
 
+/** Of the whole file, because a process gives each warning once. */
+const warnings: string[] = [];
+vi.spyOn(process, 'emitWarning').mockImplementation((warning) => void warnings.push(String(warning)));
+
 const versions = [
   { major: 6, Adapter: PrismaPg6, ...(await import(`${six.folder}/generated/client.ts`)) },
   { major: 7, Adapter: PrismaPg, ...(await import(`${seven.folder}/generated/client.ts`)) },
 ];
 
-describe.each(versions)('Prisma $major', ({ major, Adapter, Prisma, PrismaClient }) => {
+describe.each(versions)('Prisma $major', ({ Adapter, Prisma, PrismaClient }) => {
   const optionsOf = (pool) => ({ adapter: new Adapter(pool), transactionOptions, errorFormat: 'minimal' });
   const plain = (pool) => new PrismaClient(optionsOf(pool));
 
@@ -84,27 +90,45 @@ describe.each(versions)('Prisma $major', ({ major, Adapter, Prisma, PrismaClient
     expect(newClient).toHaveBeenCalledOnce();
   });
 
-  test('a burst makes a client for each connection, and not for each call', async () => {
+  test('bursts make a client for each connection, and not for each call', async () => {
     await closeConnections();
     onTestFinished(closeConnections);
     const { newClient, run } = service();
-    await Promise.all(
-      Array.from({ length: 40 }, (_, n) => run((prisma) => create(prisma, `${n}`), { poolSize: 3 })),
-    );
-    expect(await orders()).toHaveLength(40);
+    for (const burst of ['a', 'b', 'c']) {
+      const ids = Array.from({ length: 20 }, (_, n) => burst + n);
+      await Promise.all(ids.map((id) => run((prisma) => create(prisma, id), { poolSize: 3 })));
+    }
+    expect(await orders()).toHaveLength(60);
     expect(newClient.mock.calls.length).toBeLessThanOrEqual(3);
   });
 
-  test('only 16 clients are kept after a burst', async () => {
+  test('only 32 clients are kept after a burst', async () => {
+    await closeConnections();
+    onTestFinished(closeConnections);
     const { newClient, run } = service();
-    for (const made of [20, 24]) {
+    for (const made of [34, 36]) {
       const all = Promise.withResolvers<void>();
       let started = 0;
-      await Promise.all(
-        Array.from({ length: 20 }, () => run(() => (++started === 20 ? all.resolve() : all.promise))),
-      );
+      const meet = () => (++started === 34 ? all.resolve() : all.promise);
+      await Promise.all(Array.from({ length: 34 }, () => run(meet, { poolSize: 34 })));
       expect(newClient).toHaveBeenCalledTimes(made);
     }
+  });
+
+  test('a client does not keep its earlier transactions in memory', async () => {
+    const { run } = service();
+    const earlier: WeakRef<object>[] = [];
+    for (const id of 'abcde') {
+      await run(async (prisma, tx) => {
+        earlier.push(new WeakRef(tx));
+        await prisma.$transaction((inner) => create(inner, id));
+      });
+    }
+    await setImmediate();
+    setFlagsFromString('--expose-gc');
+    runInNewContext('gc')();
+    // Its pool was made for the first, and its last loan for the last.
+    expect(earlier.slice(1, -1).filter((tx) => tx.deref())).toHaveLength(0);
   });
 
   test('the first statement can still set the isolation level', async () => {
@@ -180,18 +204,46 @@ describe.each(versions)('Prisma $major', ({ major, Adapter, Prisma, PrismaClient
     expect(newClient).toHaveBeenCalledTimes(2);
   });
 
-  test("a transaction that was cut off does not end the process at Prisma's timeout", async () => {
-    const timers = vi.spyOn(globalThis, 'setTimeout');
-    onTestFinished(() => timers.mockRestore());
+  describe.each([
+    ['a reused client', plain],
+    ['a client that is not reused', (pool) => plain(pool).$extends({})],
+  ])("Prisma's timeout does not end the process, on %s,", (_, make) => {
     const timeout = 987_654;
-    const cutOff = service().run(
-      (prisma) =>
-        new Promise((_, cut) => prisma.$transaction(() => new Promise(() => cut('cut off')), { timeout })),
-    );
-    await expect(cutOff).rejects.toBe('cut off');
-    const [atTimeout] = timers.mock.calls.find(([, ms]) => ms === timeout);
-    // Nothing handles this promise's rejection.
-    await expect(atTimeout()).resolves.toBeUndefined();
+
+    /** Returns the function that fires Prisma's timer. Nothing handles a rejection of its promise. */
+    function watchTimer(): () => Promise<unknown> {
+      const timers = vi.spyOn(globalThis, 'setTimeout');
+      onTestFinished(() => timers.mockRestore());
+      return () => timers.mock.calls.find(([, ms]) => ms === timeout)[0]();
+    }
+
+    test('after the transaction was cut off', async () => {
+      const fire = watchTimer();
+      const cutOff = service(make).run(
+        (prisma) =>
+          new Promise((_, cut) => prisma.$transaction(() => new Promise(() => cut('cut off')), { timeout })),
+      );
+      await expect(cutOff).rejects.toBe('cut off');
+      await expect(fire()).resolves.toBeUndefined();
+    });
+
+    test('if its rollback would undo another write. Nothing commits', async () => {
+      const fire = watchTimer();
+      let fired: unknown;
+      const overlapping = service(make).run((prisma) =>
+        prisma
+          .$transaction(
+            async () => {
+              await create(prisma, 'a');
+              fired = await fire().then(() => 'resolved', String);
+            },
+            { timeout },
+          )
+          .catch(String),
+      );
+      await expect(overlapping).rejects.toThrow('would have undone those too');
+      expect([fired, await orders()]).toEqual(['resolved', []]);
+    });
   });
 
   class Subclass extends PrismaClient {
@@ -217,7 +269,6 @@ describe.each(versions)('Prisma $major', ({ major, Adapter, Prisma, PrismaClient
   }
 
   test('a client that cannot be copied is made for each transaction, with one warning', async () => {
-    const warnings = watchWarnings();
     for (const make of [
       (pool) => plain(pool).$extends({ client: place }),
       (pool) => new Subclass(optionsOf(pool)),
@@ -230,7 +281,7 @@ describe.each(versions)('Prisma $major', ({ major, Adapter, Prisma, PrismaClient
       await run((prisma) => prisma.place('b').then(() => Promise.reject('no'))).catch(String);
       expect([await orders(), newClient.mock.calls.length]).toEqual([['own/a'], 2]);
     }
-    expect(warnings()).toEqual(major === 6 ? [expect.stringContaining('cannot reuse')] : []);
+    expect(warnings.filter((warning) => warning.includes('cannot reuse'))).toHaveLength(1);
   });
 
   test("works on a test's own client", async () => {
