@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { sameDatabase } from '../../../../shared/lambda/transaction/surrounding.ts';
+import { sameDatabase } from '../../../../shared/lambda/settings/address.ts';
 
 const app = { url: 'postgres://me:secret@localhost/app' };
 
