@@ -27,6 +27,8 @@ test.each([
   ['{ ok: false }', new Response(null, { status: 500 })],
   ['{ success: false }', { success: false, orderId: 1 }],
   ['{ error }', { data: null, error: { message: 'private' } }],
+  ['{ error }', { data: null, error: { name: 'rate_limit_exceeded' }, headers: {} }],
+  ['a list with { error }', [{ data: null, error: { code: '23505' }, count: null, status: 409 }]],
   ['{ error }', { orderId: 1, error: new Error('private') }],
 ])('%s looks like a failure', (shape, value) => {
   expect(failureShape(value)).toBe(shape);
@@ -40,6 +42,8 @@ test.each([
   ['completed jobs', [{ id: 'a', status: 'completed' }]],
   ['a response of 200', new Response()],
   ['a result without an error', { data: [1], error: null }],
+  ["a client's result without an error", { data: { id: 'a' }, error: null, headers: {} }],
+  ['a row with a stored error', { id: 1, amount: 5, error: { code: 'declined' } }],
   ['the rows of failed payments', [{ id: 1, amount: 5, status: 'failed', error: 'declined' }]],
   ["a driver's result", { rowCount: 1, rows: [{ id: 1, status: 'failed' }] }],
   ['words', ['fail', 'pass', 'skip']],
