@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, inject, onTestFinished } from 'vitest';
+import { SLIPS } from './slips.ts';
 
 const main = fileURLToPath(new URL('../../cli/main.ts', import.meta.url));
 
@@ -25,6 +26,7 @@ export function local(
   const output = { text: '' };
   // The examples and Relaybox's own functions all run through here.
   onTestFinished(() => expect(output.text).not.toMatch(MISTAKES));
+  onTestFinished(() => expect(output.text).not.toMatch(SLIPS));
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (chunk) => {
       output.text += String(chunk);
