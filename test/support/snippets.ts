@@ -1,6 +1,6 @@
 /** The manual's TypeScript blocks, as the files of a project. */
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { withExtensions } from './guides.ts';
 
 /** What the reader's own stack has, in every page about the CDK. */
@@ -37,4 +37,23 @@ export function writeSnippets(folder: string): Map<string, string> {
     writeFileSync(join(folder, name), text);
   }
   return snippets;
+}
+
+/** Makes the folder a project in which `relaybox` means our sources. */
+export function writeTsconfig(folder: string): void {
+  const exports: Record<string, { module?: string }> = JSON.parse(
+    readFileSync('package.json', 'utf8'),
+  ).exports;
+  const paths = Object.entries(exports).map(([name, { module: built = '' }]) => [
+    `relaybox${name.slice(1)}`,
+    [resolve(built.replace('dist/', '').replace(/js$/, 'ts'))],
+  ]);
+  const compilerOptions = {
+    paths: Object.fromEntries(paths),
+    noPropertyAccessFromIndexSignature: false,
+    exactOptionalPropertyTypes: false,
+    experimentalDecorators: true,
+  };
+  const config = { extends: resolve('tsconfig.json'), compilerOptions, include: ['**/*'] };
+  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));
 }
