@@ -140,7 +140,7 @@ describe('a wrong environment', () => {
   });
 
   it('says that the database is missing, or given twice, or has no way to a password', () => {
-    expect(problemOf({})).toMatch(/RELAYBOX_DATABASE must be set.*grantProduce/);
+    expect(problemOf({})).toMatch(/RELAYBOX_DATABASE must be set.*grantProduce.*box\.context\(\)/);
     expect(problemOf({ RELAYBOX_DATABASE_URL: URL, RELAYBOX_DATABASE: '{}' })).toContain('must be omitted');
     const host = { host: 'db', database: 'app' };
     expect(problemOf({ RELAYBOX_DATABASE: JSON.stringify(host) })).toContain(
