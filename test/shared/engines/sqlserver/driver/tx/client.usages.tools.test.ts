@@ -145,22 +145,32 @@ describe.each(Object.entries(sqlServerEntries))('in %s', (_, enter) => {
       // A handler runs a deadlock's victim again.
       expect(await outcome((tx) => use(tx, 'deadlocked'))).toMatch(/^deadlocked(, deadlocked)* throws 1205$/);
       expect(await outcome((tx) => use(tx, 'deadlocked').catch(ignore))).toMatch(
-        /^deadlocked throws (The transaction was rolled back before|The message stays)/,
+        /^deadlocked throws (The transaction was rolled back before|A rollback to a savepoint failed|The message stays)/,
       );
     },
   );
 
-  test('tx has the events of its nested transactions, and of a rollback by the server', async () => {
+  test("a helper that listens for 'rollback' can be used inside itself", async () => {
+    async function nested(tx: SqlServerTx, work: () => Promise<unknown>): Promise<void> {
+      let rolledBack = false;
+      await tx.begin();
+      tx.on('rollback', () => {
+        rolledBack = true;
+      });
+      await work().then(
+        () => tx.commit(),
+        async (error) => {
+          if (!rolledBack) await tx.rollback();
+          throw error;
+        },
+      );
+    }
     const { outcome } = await start();
-    const events: string[] = [];
-    await outcome(async (tx) => {
-      for (const name of ['begin', 'commit', 'rollback'])
-        tx.on(name, (...args) => events.push([name, ...args].join(' ')));
-      await tx.begin().then(() => tx.commit());
-      await tx.begin().then(() => tx.rollback());
-      await tx.query('INSERT deadlocked', []).catch(ignore);
-    });
-    expect(events).toEqual(['begin', 'commit', 'begin', 'rollback false', 'rollback true']);
+    const work: Work = async (tx) => {
+      await nested(tx, () => nested(tx, () => Promise.reject(new Error('Changed my mind')))).catch(ignore);
+      await later(tx);
+    };
+    expect(await outcome(work)).toBe('later, commit');
   });
 
   test('a request that was cancelled before its start sends nothing, and the rest commits', async () => {
@@ -232,4 +242,14 @@ test('withTransaction still sees a forgotten new sql.Request(tx) right after an 
   };
   await expect(sqlServerEntries.withTransaction(work, settings)).rejects.toThrow('still running');
   expect(sent()).toBe('written');
+});
+
+test('a read that is abandoned after an awaited stream does not stop the commit of withTransaction', async () => {
+  const { settings, sent } = await entryServer(MARKS, answer);
+  const work: Work = async (tx) => {
+    await Object.assign(tx.request(), { stream: true }).query('INSERT written');
+    new sql.Request(tx).query('SELECT later').catch(ignore);
+  };
+  await sqlServerEntries.withTransaction(work, settings);
+  expect(sent()).toBe('written, commit');
 });

@@ -158,6 +158,18 @@ describe('after a rollback by the server', () => {
       await expect(sqlServerEntries.withTransaction(work, settings)).rejects.toMatchObject({ number: 1205 });
     });
 
+    test('ends a loop that tries again for as long as the deadlock is among the causes', async () => {
+      const { settings } = await start();
+      const deadlocked = (error) => error !== undefined && (error.number === 1205 || deadlocked(error.cause));
+      let tries = 0;
+      const retrying: Work = (tx) =>
+        work(tx).catch((error) => {
+          return deadlocked(error) && ++tries < 10 ? retrying(tx) : Promise.reject(error);
+        });
+      await expect(sqlServerEntries.withTransaction(retrying, settings)).rejects.toThrow();
+      expect([1, 2]).toContain(tries);
+    });
+
     test('lets nothing follow, even if that error is caught', async () => {
       const { settings, sent } = await start();
       const goOn: Work = async (tx) => {
