@@ -1,7 +1,7 @@
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { bundleHandler, type HandlerBundling } from '../../../../infra/constructs/bundling/bundler.ts';
 import { invokeBare } from '../../../support/infra/bare-process.ts';
 import { createMigratedDatabase, type MigratedDatabase } from '../../../support/migrated.ts';
@@ -77,4 +77,30 @@ test('CommonJS globals, a loader, a banner and a tsconfig work, and stacks point
     { tsconfig, loader: { '.sql': 'text' }, banner: 'globalThis.greeting = "hello";' },
   );
   expect(result).toEqual(['index.mjs', 'SELECT 1', 'hello', expect.stringContaining('entry.ts:2:')]);
+});
+
+describe("Sequelize's optional pg-hstore", () => {
+  const load = (from: string) => `import hstore from '${from}';
+    export const handler = () => hstore();`;
+
+  /** A package that needs it only for some columns, as Sequelize does. */
+  function writeOrm(name: string): string {
+    const folder = join(project, 'packages', name);
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, 'index.cjs'), "module.exports = () => require('pg-hstore');");
+    return folder;
+  }
+
+  test('may be missing, until a column needs it', async () => {
+    writeOrm('without');
+    const { error } = await run(load('./packages/without/index.cjs'));
+    expect(error).toContain('npm install pg-hstore');
+  });
+
+  test('is bundled if only a package of the workspace has it', async () => {
+    const installed = join(writeOrm('with'), 'node_modules/pg-hstore');
+    mkdirSync(installed, { recursive: true });
+    writeFileSync(join(installed, 'index.js'), "module.exports = 'installed';");
+    expect((await run(load('./packages/with/index.cjs'))).result).toBe('installed');
+  });
 });
