@@ -23,16 +23,16 @@ export class SkipLog {
       this.#skips = 0;
     }
     this.#skips++;
-    if (this.#skips <= MAX_LINES) this.#log(SKIPPED, { messageId, messageType, destination });
+    if (this.#skips <= MAX_LINES) void this.#log(SKIPPED, { messageId, messageType, destination });
     if (this.#skips === MAX_LINES + 1)
-      this.#log(`${SKIPPED}. Further ones are not logged for up to a minute`);
+      void this.#log(`${SKIPPED}. Further ones are not logged for up to a minute`);
   }
 
-  #log(...line: Parameters<Logger['info']>): void {
+  async #log(...line: Parameters<Logger['info']>): Promise<void> {
     try {
-      this.#telemetry.logger.info(...line);
+      await this.#telemetry.logger.info(...line);
     } catch {
-      // The application's own logger must not fail an add that has succeeded.
+      // The application's own logger may throw or reject. That must not fail an add that has succeeded.
     }
   }
 }

@@ -162,8 +162,11 @@ test('an outbox that lives long logs again after a minute', async () => {
   expect(info).toHaveBeenCalledTimes(22);
 });
 
-test('a logger that cannot log the line does not fail the add', async () => {
-  const outbox = (await newProcess()).postgresOutbox({ telemetry: { count() {}, logger: { warn() {} } } });
+test.each([
+  ['has no info', { warn() {} }],
+  ['rejects', { info: () => Promise.reject(new Error('The collector is down')) }],
+])('a logger that %s does not fail the add', async (_, logger) => {
+  const outbox = (await newProcess()).postgresOutbox({ telemetry: { count() {}, logger } });
   const results = await inOwnTransaction((client) => outbox.add(client, [placed, placed]));
   expect(results.map(({ added }) => added)).toEqual([true, false]);
 });

@@ -43,6 +43,7 @@ test.each([
   ['a response of 200', new Response()],
   ['a result without an error', { data: [1], error: null }],
   ["a client's result without an error", { data: { id: 'a' }, error: null, headers: {} }],
+  ['an empty list of errors', { imported: 3, error: [] }],
   ['a row with a stored error', { id: 1, amount: 5, error: { code: 'declined' } }],
   ['the rows of failed payments', [{ id: 1, amount: 5, status: 'failed', error: 'declined' }]],
   ["a driver's result", { rowCount: 1, rows: [{ id: 1, status: 'failed' }] }],

@@ -216,3 +216,9 @@ describe('a returned query builder', () => {
     expect([await orders(), warnings()]).toEqual([5, []]);
   });
 });
+
+test("a result's keys are not listed, because a file has one for each byte", async () => {
+  const ownKeys = vi.fn(Reflect.ownKeys);
+  await produce(writeAndReturn(new Proxy([1, 2], { ownKeys })));
+  expect(ownKeys).not.toHaveBeenCalled();
+});
