@@ -15,5 +15,5 @@ test('on SQL Server, a forgotten request that starts after the return is refused
 
   expect(await forgotten).toContain('The transaction has ended');
   expect(sent()).toBe('written, commit');
-  expect(warnings()).toEqual([expect.stringContaining('after it had returned')]);
+  expect(warnings()).toEqual([expect.stringContaining('after their transaction had committed')]);
 });
