@@ -54,7 +54,9 @@ const uses = {
     outbox.add({ destination: 'orders', messageType: 'late', payload: 'secret' }),
   inbox: ({ inbox }: Tools) => inbox.add({ source: 'shop', id: '1', messageType: 'late', payload: 'secret' }),
 };
-const WARNING = expect.stringMatching(/^(?!.*secret).*after their transaction had committed.*missing await.*of its own/);
+const WARNING = expect.stringMatching(
+  /^(?!.*secret).*after their transaction had committed.*missing await.*of its own/,
+);
 
 describe.each(Object.entries(places))('after %s', (_, run) => {
   test.each(Object.entries(uses))('a use of %s is refused, and warns once', async (_, use) => {
