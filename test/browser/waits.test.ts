@@ -1,6 +1,7 @@
 import { afterAll, expect, it } from 'vitest';
 import { startConsoleProcess } from '../support/console.ts';
 import { engine } from '../support/engine/engine.ts';
+import { secondsFromNow } from '../support/engine/values.ts';
 import { addWaitingJobs } from '../support/engine/waiting-jobs.ts';
 import { button, inspect, see, watchedBrowser } from './browser.ts';
 
@@ -30,4 +31,18 @@ it('says why jobs wait, and warns before it discards a scheduled one', async () 
   await page.goto(`${running.url}#message?id=${job}`);
   await button(page, 'Discard').click();
   await see(page, 'This includes 1 scheduled message');
+});
+
+it('leaves a running attempt out of the count of failures', async () => {
+  const id = await db.insert('inbox', {
+    message_type: 'report.asked',
+    state: 1,
+    retry_count: 38,
+    locked_until_utc: secondsFromNow(86_400),
+  });
+  const page = await browser.newPage();
+  await page.goto(`${running.url}#messages?box=inbox&messageType=report.asked&state=pending`);
+  await page.getByRole('cell', { name: /\b37$/ }).waitFor();
+  await page.goto(`${running.url}#message?id=${id}`);
+  await see(page, '37 times');
 });
