@@ -39,6 +39,11 @@ export function targetOf(target: TargetProperties): Target | undefined {
   return undefined;
 }
 
+/** A function's name may carry an alias after a colon. */
+export function nameIn(nameOrArn: string): string {
+  return targetOf({ Arn: nameOrArn })?.name ?? nameOrArn.replace(/:.*/, '');
+}
+
 function inputOf({ Input, InputPath, InputTransformer }: TargetProperties, event: string): string {
   // Large integers must reach the target with their digits.
   const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };

@@ -1,0 +1,44 @@
+import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { local } from '../support/local.ts';
+import { projectFolder } from '../support/project-folder.ts';
+import { until } from '../support/until.ts';
+
+const appWith = (version: string): string => `import { App, Duration, Stack, Stage } from 'aws-cdk-lib';
+  import * as lambda from 'aws-cdk-lib/aws-lambda';
+  const app = new App();
+  for (const id of ['Dev', 'Prod'])
+    new lambda.Function(new Stack(new Stage(app, id), 'Shop'), id + 'Api', {
+      code: lambda.Code.fromInline('exports.handler = async () => process.env.VERSION'), handler: 'index.handler',
+      runtime: lambda.Runtime.NODEJS_24_X, timeout: Duration.minutes(1), environment: { VERSION: '${version}' } });`;
+
+test("--app with a stage's folder runs that stage alone, after a save and after the user's own synth", async () => {
+  const cwd = projectFolder({ 'cdk.json': '{}' });
+  const save = (version: string) => writeFileSync(join(cwd, 'app.mjs'), appWith(version));
+  const env = { ...process.env, CDK_OUTDIR: join(cwd, 'cdk.out') };
+  const synth = (file: string) => execFileSync(process.execPath, [file], { cwd, env });
+  save('first');
+  synth('app.mjs');
+  const options = ['--app', 'cdk.out/assembly-Dev', '--synth', `"${process.execPath}" app.mjs`];
+  const run = local([...options, '--port', '0', '--json'], cwd);
+  const { http } = JSON.parse((await run.says(/^\{"http".*\}$/m))[0]);
+  const invoke = (name: string) => fetch(`${http}/invoke/${name}`, { method: 'POST', body: '{}' });
+
+  save('second');
+  await run.says(/app.mjs changed.*Reloaded/s);
+  expect(await (await invoke('DevApi')).json()).toBe('second');
+  expect((await invoke('ProdApi')).ok).toBe(false);
+
+  // The watcher ignores a hidden file, so only the synth can bring this version.
+  writeFileSync(join(cwd, '.own.mjs'), appWith('third'));
+  synth('.own.mjs');
+  await until(
+    async () => (await invoke('DevApi')).json(),
+    (version) => version === 'third',
+  );
+  expect((await invoke('ProdApi')).ok).toBe(false);
+  run.child.kill('SIGINT');
+  await run.ended;
+});
