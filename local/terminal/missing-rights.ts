@@ -2,7 +2,7 @@
 import { type LoginRights, UNLISTED_TABLES } from '../../shared/core/local-note.ts';
 import type { App } from '../app.ts';
 import type { LocalDatabase } from '../database/app-databases.ts';
-import { isSqlServer } from '../database/database.ts';
+import { isSqlServer, type Service } from '../database/database.ts';
 import { relationsIn, type Unusable, unusableAmong } from '../database/rights.ts';
 
 /** What this run has seen of one database. */
@@ -12,6 +12,8 @@ interface Seen {
   /** Only these are checked. Other relations may belong to another application. */
   readonly created: Set<number>;
   readonly named: Set<string>;
+  /** Also those of the app's earlier versions, whose tables are still Relaybox's. */
+  readonly services: Set<Service>;
 }
 
 /** Its methods never reject. If the database cannot answer, it says nothing. */
@@ -26,7 +28,7 @@ export class MissingRights {
   async beforeMigrations(databases: readonly LocalDatabase[]): Promise<void> {
     for (const { url } of databases) {
       if (isSqlServer(url)) continue;
-      const seen: Seen = this.#seen.get(url) ?? { created: new Set(), named: new Set() };
+      const seen: Seen = this.#seen.get(url) ?? { created: new Set(), named: new Set(), services: new Set() };
       this.#seen.set(url, seen);
       seen.before ??= await relationsIn(url).catch(() => undefined);
     }
@@ -55,9 +57,10 @@ export class MissingRights {
       if (!seen.before.has(relation)) seen.created.add(relation);
     }
     seen.before = undefined;
+    for (const service of database.services) seen.services.add(service);
     // A table may belong to any service of the database, so each must say what it uses.
     if (logins.length === 0 || logins.length < database.services.length) return [];
-    const unusable = await unusableAmong(seen.created, database, logins);
+    const unusable = await unusableAmong(seen.created, { ...database, services: [...seen.services] }, logins);
     const news = unusable.filter((each) => !seen.named.has(JSON.stringify(each)));
     for (const each of news) seen.named.add(JSON.stringify(each));
     return news;

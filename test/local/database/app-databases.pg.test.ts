@@ -136,6 +136,32 @@ test.each([
   expect(said).toEqual([expect.stringContaining(`runs on ${used}, and no longer on ${left},`)]);
 });
 
+test('the advice for a replaced database brings the old data back', async () => {
+  const { url } = await ownDatabase();
+  const renamed = [databaseOf('app', 'sales', 'Shop'), billing];
+  const [before = ''] = await start(url, `orders=${creating('a')}`).open(orders, billing);
+  const { open, said } = start(url);
+  const [after = ''] = await open(...renamed);
+  expect(said.join()).toContain('rename the new database, and give its name to the old one');
+  const [old, replacement] = [before, after].map((each) => new URL(each).pathname.slice(1));
+  await query('postgres', server, `ALTER DATABASE ${replacement} RENAME TO ${replacement}_unused`);
+  await query('postgres', server, `ALTER DATABASE ${old} RENAME TO ${replacement}`);
+  const again = start(url);
+  expect(await tablesAt((await again.open(...renamed))[0])).toEqual(['a']);
+  expect(again.said).toEqual([]);
+});
+
+test('the advice for a database that becomes the only one brings the old data back', async () => {
+  const { url } = await ownDatabase();
+  const [before = ''] = await start(url, `orders=${creating('a')}`).open(orders, billing);
+  const { open, said } = start(url);
+  await open(orders);
+  expect(said.join()).toContain('pass the old database in --url');
+  const again = start(before);
+  expect(await tablesAt((await again.open(orders))[0])).toEqual(['a']);
+  expect(again.said).toEqual([]);
+});
+
 test('a database at --url that already has tables stays shared, with a warning', async () => {
   const { url, pool } = await ownDatabase();
   await pool.query('CREATE TABLE kept ()');

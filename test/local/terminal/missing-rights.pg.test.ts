@@ -83,6 +83,12 @@ test('what the real login can use, or never needs, is not named', async () => {
   );
 });
 
+test("Relaybox's own tables are not named after a change of its schema", async () => {
+  const { load } = await service();
+  await load('SELECT');
+  expect(await load('SELECT', {}, [{ schema: 'messaging' }])).toEqual([]);
+});
+
 test("another owner's sequence in a default fails no deployment", async () => {
   const { load, deploy, asLogin, asSuperuser } = await service();
   await load('CREATE TABLE orders (id int, ref int)');
