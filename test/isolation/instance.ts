@@ -136,7 +136,12 @@ export class Instance {
   #wakeQueue(url: string, worker: string): string {
     const queue = `http://127.0.0.1:${new URL(url).port}/${worker}`;
     const wakeIn = async (seconds: number, hops = 0) => this.wake(worker, seconds, hops);
-    replaceWaker(queue, { wake: (hops) => wakeIn(0, hops), wakeIn, passOn: async () => undefined });
+    replaceWaker(queue, {
+      wake: (hops) => wakeIn(0, hops),
+      wakeInBacklog: () => wakeIn(0),
+      wakeIn,
+      passOn: async () => undefined,
+    });
     return queue;
   }
 

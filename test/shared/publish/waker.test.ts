@@ -126,6 +126,60 @@ test('a chain without progress goes on at once only once, so a brief lock cannot
   expect(sent.map(({ delay }) => delay)).toEqual([0, 1, 1, 1, 0]);
 });
 
+describe('in a backlog', () => {
+  /** A waker that has sent the first twenty wakes of a backlog, and whose credit is full again. */
+  async function behind(send: () => Promise<void> = async () => undefined) {
+    const { sent, waker } = recorder(send);
+    for (let n = 0; n < 20; n++) {
+      await waker.wakeInBacklog(['invoice']);
+      skip(100);
+    }
+    expect(sent.splice(0)).toEqual(Array(20).fill({ hops: 0, delay: 0 }));
+    return { waker, delays: () => sent.map(({ delay }) => delay) };
+  }
+
+  test('every commit has a wake that arrives within a second after it', async () => {
+    const arrivals: number[] = [];
+    const waker = createWaker(async (_body, delay) => void arrivals.push(performance.now() + delay * 1000));
+    for (let n = 0; n < 500; n++) {
+      if (n % 70 === 0) vi.setSystemTime(Date.now() - 3_600_000);
+      await waker.wakeInBacklog(['invoice']);
+      const waitMs = Math.max(...arrivals) - performance.now();
+      expect(waitMs).toBeGreaterThanOrEqual(0);
+      expect(waitMs).toBeLessThanOrEqual(1_000);
+      skip(100);
+    }
+    expect(arrivals).toHaveLength(20 + 480 / 8);
+  });
+
+  test('the first twenty wakes go at once, however busy the queue was before', async () => {
+    const { sent, waker } = recorder();
+    for (let n = 0; n < 50; n++) {
+      await (n < 30 ? waker.wake() : waker.wakeInBacklog(['invoice']));
+      skip(100);
+    }
+    expect(sent).toEqual(Array(50).fill({ hops: 0, delay: 0 }));
+  });
+
+  test.each([
+    ['a pause', () => skip(800)],
+    ['a freeze', () => vi.setSystemTime(Date.now() + 800)],
+  ])('wakes go at once again after %s', async (_, wait) => {
+    const { waker, delays } = await behind();
+    await waker.wakeInBacklog(['invoice']);
+    wait();
+    await waker.wakeInBacklog(['invoice']);
+    expect(delays()).toEqual([1, 0]);
+  });
+
+  test('a wake that has failed is not shared', async () => {
+    const { waker, delays } = await behind(() => Promise.reject(new Error('no queue')));
+    await waker.wakeInBacklog(['invoice']);
+    await waker.wakeInBacklog(['invoice']);
+    expect(delays()).toEqual([1, 1]);
+  });
+});
+
 describe('a wake is a hint', () => {
   test('it never rejects, and costs its caller no more than its limit', async () => {
     const waking = recorder(hang).waker.wake();

@@ -104,6 +104,20 @@ describe('a request behind transactional()', () => {
     });
   });
 
+  test('repeats the wakes of concurrent requests once, if they share an outbox', async () => {
+    const requests = 10;
+    const wake = vi.fn(async () => {});
+    const shared = postgresOutbox({ wake });
+    const allWoken = Promise.withResolvers<void>();
+    async function work(): Promise<void> {
+      await shared.wake();
+      if (wake.mock.calls.length === requests) allWoken.resolve();
+      await allWoken.promise;
+    }
+    await Promise.all(Array.from({ length: requests }, () => request(work)));
+    expect(wake).toHaveBeenCalledTimes(2 * requests);
+  });
+
   test.each([200, 400])('holds no wake after it has answered with %i', async (statusCode) => {
     const lists = [];
     await request(async (tools) => {
