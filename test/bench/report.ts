@@ -17,6 +17,8 @@ export const GRAPHILE = 'graphile-worker, writes once';
 export const GRAPHILE_TUNED = 'graphile-worker, writes once, tuned';
 export const GRAPHILE_TWICE = 'graphile-worker, can write twice';
 export const SINGLE = 'Single messages';
+/** The stages that a backlog passes in the default stack. */
+export const ROUTE = { relay: 'Relay', ingest: 'Ingest', handler: 'Handler' } as const;
 
 /** How a contender handled one backlog. */
 export interface Speed {
@@ -27,12 +29,12 @@ export interface Speed {
   readonly cpuMs: number;
 }
 
-export interface Goal {
+export interface Limit {
   readonly name: string;
   readonly value: number;
-  readonly goal: number;
+  readonly limit: number;
   readonly is: 'at least' | 'at most';
-  readonly met: boolean;
+  readonly within: boolean;
 }
 
 export interface Figure {
@@ -92,6 +94,24 @@ export interface RaceRow extends Speed {
   readonly ratio: number;
 }
 
+/** A function on the route, as the construct deploys it. */
+export interface StageSetup {
+  readonly name: string;
+  readonly megabytes: number;
+  /** How many work on a backlog. Lambda starts as many producers as there are requests. */
+  readonly instances?: number;
+  /** The messages of one invocation. A relay or a handler goes on until the backlog ends. */
+  readonly batchSize?: number;
+}
+
+/** That function's CPU time for each message, beside that of one that is written by hand. */
+export interface StageRow extends StageSetup {
+  readonly cpuMs: number;
+  readonly byHandMs: number;
+  /** Relaybox's time, divided by the other. */
+  readonly ratio: number;
+}
+
 /** A contender's median CPU time, from the start of its process. */
 export interface ColdRow {
   readonly work: string;
@@ -124,7 +144,7 @@ export interface Report {
   readonly machine: string;
   /** The same, with the speed of the simulated network. */
   readonly setup: string;
-  readonly goals: readonly Goal[];
+  readonly limits: readonly Limit[];
   readonly figures: readonly Figure[];
   readonly burdens: readonly Burden[];
   readonly wakes: readonly WakeRow[];
@@ -133,6 +153,7 @@ export interface Report {
   readonly orms: readonly OrmRow[];
   readonly latencies: readonly Latency[];
   readonly races: readonly RaceRow[];
+  readonly stages: readonly StageRow[];
   /** Undefined unless the everyday scenario ran. */
   readonly counts: Counts | undefined;
   /** The scenarios that threw. */

@@ -1,7 +1,19 @@
 import assert from 'node:assert/strict';
 import pg from 'pg';
 import type { Counts } from '../../scripts/cost/counts.ts';
-import type { Burden, BurstRow, ColdRow, Latency, OrmRow, RaceRow, Speed, Table, WakeRow } from './report.ts';
+import type {
+  Burden,
+  BurstRow,
+  ColdRow,
+  Latency,
+  OrmRow,
+  RaceRow,
+  Speed,
+  StageRow,
+  StageSetup,
+  Table,
+  WakeRow,
+} from './report.ts';
 
 /** Every file in `scenarios/` exports one of these as `scenario`. The file's name is what `--only` takes. */
 export type Scenario = (bench: Bench) => Promise<void>;
@@ -36,6 +48,8 @@ export interface Bench {
     work: string,
     contenders: Readonly<Record<Name, () => Promise<Speed>>>,
   ): Promise<Record<Name, RaceRow>>;
+  /** Compares two functions' CPU time in five rounds after one to warm up, and adds a row to the table of the route. */
+  stage(setup: StageSetup, ours: () => Promise<Speed>, byHand: () => Promise<Speed>): Promise<StageRow>;
   /** Adds a row for each name to a table of the docs, with the median of its samples. */
   record(table: Table, samples: Readonly<Record<string, readonly number[]>>, unit?: string): void;
   /** Records the counts that the everyday table and the cost estimate are made from. */
@@ -52,8 +66,8 @@ export interface Bench {
   orm(row: OrmRow): void;
   /** Adds a row to a table of latencies on hosts, with the median and the 99th percentile of its samples. */
   latency(table: Latency['table'], name: string, network: string, samplesMs: readonly number[]): void;
-  /** Records a goal, which fails the run if it is missed. */
-  goal(name: string, value: number, is: 'at least' | 'at most', goal: number): void;
+  /** Records a figure with its regression limit. A figure beyond it fails the run. */
+  limit(name: string, value: number, is: 'at least' | 'at most', limit: number): void;
 }
 
 /** A pool for setting up and checking. */

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { bundleHandler, type HandlerBundling } from '../../../infra/constructs/bundling/bundler.ts';
+import { DEFAULT_MB, lambdaFlags } from '../lambda.ts';
 
 /**
  * Stands in for Lambda's runtime. Init ends when the import does, so work that is still pending counts for the invocation.
@@ -17,9 +18,6 @@ const RUNTIME = `const cpuMs = () => (process.cpuUsage().user + process.cpuUsage
   await handler(JSON.parse(process.argv[2]), { awsRequestId: '1', getRemainingTimeInMillis: () => 300_000 });
   console.log(JSON.stringify({ initMs, totalMs: cpuMs() }));
   process.exit();`;
-
-/** Lambda's flags at 512 MB. The first makes V8 refuse the compiled code that Node ships for its own modules. */
-export const LAMBDA_FLAGS = ['--expose-gc', '--max-semi-space-size=25', '--max-old-space-size=461'];
 
 /** The CPU time from the start of a process to the end of init, and to its first answer. */
 export interface ColdTimes {
@@ -36,7 +34,7 @@ export function coldStart(program: string, folder: string, bundling?: HandlerBun
   bundleHandler(join(import.meta.dirname, `../programs/cold/${program}.ts`), cwd, bundling);
   writeFileSync(join(cwd, 'runtime.mjs'), RUNTIME);
   return async (event, env) => {
-    const node = [process.execPath, ...LAMBDA_FLAGS, 'runtime.mjs', JSON.stringify(event)];
+    const node = [process.execPath, ...lambdaFlags(DEFAULT_MB.handler), 'runtime.mjs', JSON.stringify(event)];
     const [command = '', ...args] = onOneCore(node);
     const { stdout } = await promisify(execFile)(command, args, { cwd, env });
     return JSON.parse(stdout.trim().split('\n').at(-1) ?? '');

@@ -10,21 +10,21 @@ import { type Bench, chunks, payload, perSecond, poolFor, tidy, upTo } from '../
 import { checkEffects, createEffects } from './effects.ts';
 import { messageType } from './handlers.ts';
 
-/** Numbered messages as they arrive from SQS, dealt out to `keys` keys. */
-export function records(count: number, keys = 0): SqsRecord[] {
+/** Numbered messages as they arrive from SQS, dealt out to `keys` keys and to the types. */
+export function records(count: number, keys = 0, types: readonly string[] = [messageType]): SqsRecord[] {
   return upTo(count).map((n) => ({
     messageId: randomUUID(),
     body: JSON.stringify({ ...payload, n }),
     messageAttributes: {
       'relaybox-id': { stringValue: randomUUID() },
-      'relaybox-type': { stringValue: messageType },
+      'relaybox-type': { stringValue: types[n % types.length] },
       ...(keys > 0 && { 'relaybox-partition-key': { stringValue: `key-${n % keys}` } }),
     },
   }));
 }
 
 /** Throws if a function's response asks SQS for a redelivery. */
-export function assertAccepted(response: { readonly batchItemFailures?: readonly unknown[] }): void {
+function assertAccepted(response: { readonly batchItemFailures?: readonly unknown[] }): void {
   if (response.batchItemFailures?.length !== 0)
     throw new Error(`A function did not accept all its records: ${JSON.stringify(response)}`);
 }
@@ -73,5 +73,5 @@ export async function benchInbox(bench: Bench, { direct = false } = {}) {
     await report.query('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
   }
 
-  return { admin, environment, settings, ingest, fill, drain, rateOf, holdSnapshot };
+  return { admin, environment, settings, fill, drain, rateOf, holdSnapshot };
 }

@@ -38,14 +38,18 @@ export function consumerByHand(shop: Shop): Invoke {
   return (event) => Promise.all((event as { Records: { body: string }[] }).Records.map(handle));
 }
 
-function poolOf(max: number): pg.Pool {
+export function poolOf(max: number): pg.Pool {
   return new pg.Pool({ connectionString: process.env['RELAYBOX_DATABASE_URL'], max, idleTimeoutMillis: 0 });
 }
 
-async function inTransaction(pool: pg.Pool, work: (tx: pg.PoolClient) => Promise<void>): Promise<void> {
+export async function inTransaction<Result>(
+  pool: pg.Pool,
+  work: (tx: pg.PoolClient) => Promise<Result>,
+): Promise<Result> {
   const tx = await pool.connect();
   await tx.query('BEGIN');
-  await work(tx);
+  const result = await work(tx);
   await tx.query('COMMIT');
   tx.release();
+  return result;
 }

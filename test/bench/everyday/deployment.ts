@@ -10,6 +10,7 @@ import { payload, upTo } from '../scenario.ts';
 import { TABLES_BY_HAND } from './by-hand.ts';
 import { VirtualClock } from './clock.ts';
 import { Cloud, MAX_CONCURRENCY, Tally } from './cloud.ts';
+import { environment } from './environment.ts';
 import type { functions } from './functions.ts';
 import type { Order, Shop } from './shop.ts';
 import { Wire } from './wire.ts';
@@ -35,7 +36,7 @@ export async function deploy(url: string, route: Route, handler: HandlerSetup = 
     handlerMs,
   } = handler;
   const messageTypes = upTo(types).map((n) => `order.step${n}`);
-  Object.assign(process.env, environment(url, route, messageTypes), {
+  Object.assign(process.env, environment(url, route, messageTypes, ENDPOINT), {
     RELAYBOX_MAX_CONCURRENCY: String(maxConcurrency),
     RELAYBOX_HANDLER_PARALLELISM: String(parallelism),
   });
@@ -132,27 +133,3 @@ async function compileFunctions(): Promise<() => typeof functions> {
 
 /** The maintain function looks for the migrations beside its code. */
 const SCHEMA_FOLDER = fileURLToPath(new URL('../../../shared/engines/postgres/schema', import.meta.url));
-
-/** What the construct gives its functions. */
-function environment(url: string, route: Route, messageTypes: readonly string[]): Record<string, string> {
-  const queue = (reader: string) => `${ENDPOINT}/000000000000/${reader}`;
-  const orders = { type: 'sqs', url: queue(route === 'sqsConsumer' ? 'consumer' : 'ingest') };
-  const handlers = messageTypes.map((type) => [type, queue('handler')]);
-  return {
-    AWS_REGION: 'us-east-1',
-    AWS_ACCESS_KEY_ID: 'bench',
-    AWS_SECRET_ACCESS_KEY: 'bench',
-    AWS_EC2_METADATA_DISABLED: 'true',
-    AWS_ENDPOINT_URL: ENDPOINT,
-    AWS_ENDPOINT_URL_SQS: ENDPOINT,
-    POWERTOOLS_SERVICE_NAME: 'orders-service',
-    RELAYBOX_MONITORING: 'essential',
-    RELAYBOX_DATABASE_URL: url,
-    RELAYBOX_SOURCE: 'shop',
-    RELAYBOX_INBOX_SOURCE: 'shop',
-    RELAYBOX_DESTINATIONS: JSON.stringify({ orders }),
-    RELAYBOX_MESSAGE_LEASE_SECONDS: '40',
-    RELAYBOX_WAKE_QUEUE_URL: queue('relay'),
-    RELAYBOX_INBOX_WAKE_QUEUE_URLS: JSON.stringify(Object.fromEntries(handlers)),
-  };
-}

@@ -6,7 +6,7 @@ import type { Scenario } from '../scenario.ts';
 
 /** `inboxBatchHandler` beside pg-boss's transactional workers. Each backlog takes a few seconds. */
 export const scenario: Scenario = async (bench) => {
-  for (const [per, messages, goal] of [
+  for (const [per, messages, limit] of [
     ['batch', bench.size(20_000), 1.3],
     ['message', bench.size(4_000), 0.85],
   ] as const) {
@@ -15,6 +15,6 @@ export const scenario: Scenario = async (bench) => {
       '`inboxBatchHandler`': await relayboxSpeed(bench, 'batch', per, messages),
       [PG_BOSS]: await pgBossSpeed(bench, BATCH_SIZE, per, messages),
     });
-    bench.goal(`Batch handler, ${how}, against pg-boss`, rows[PG_BOSS].ratio, 'at least', goal);
+    bench.limit(`Batch handler, ${how}, against pg-boss`, rows[PG_BOSS].ratio, 'at least', limit);
   }
 };

@@ -5,7 +5,7 @@ import type { Load } from '../everyday/measurements.ts';
 import { inThread } from '../everyday/thread.ts';
 import type { Bench, Scenario } from '../scenario.ts';
 
-/** The longest that the median may take at 1 and at 10 a second, so that a slow median can't meet the goal for the tail. */
+/** The longest that the median may take at 1 and at 10 a second, so that a slow median can't hide a slow tail. */
 const P50_MS = {
   inboxHandler: { 1: 99, 10: 140 },
   sqsConsumer: { 1: 67, 10: 68 },
@@ -28,18 +28,18 @@ export const scenario: Scenario = async (bench) => {
     usage: usage.flat(),
   };
   bench.count(counts);
-  latencyGoals(bench, counts);
+  latencyLimits(bench, counts);
   const { invocations } = usageOf('inboxHandler', 100, counts);
-  bench.goal('`inboxHandler` at 100 a second: invocations per message', invocations, 'at most', 1.4);
+  bench.limit('`inboxHandler` at 100 a second: invocations per message', invocations, 'at most', 1.4);
   await manyTypes(bench);
 };
 
-function latencyGoals(bench: Bench, counts: Counts): void {
+function latencyLimits(bench: Bench, counts: Counts): void {
   for (const route of ['inboxHandler', 'sqsConsumer', 'inbox.add'] as const) {
     for (const rate of [1, 10] as const) {
       const { p50Ms, p99Ms } = usageOf(route, rate, counts);
-      bench.goal(`\`${route}\` at ${rate} a second: p99 against p50`, p99Ms / p50Ms, 'at most', 1.5);
-      bench.goal(`\`${route}\` at ${rate} a second: p50, in ms`, p50Ms, 'at most', P50_MS[route][rate]);
+      bench.limit(`\`${route}\` at ${rate} a second: p99 against p50`, p99Ms / p50Ms, 'at most', 1.5);
+      bench.limit(`\`${route}\` at ${rate} a second: p50, in ms`, p50Ms, 'at most', P50_MS[route][rate]);
     }
   }
 }
@@ -53,8 +53,8 @@ async function manyTypes(bench: Bench): Promise<void> {
     'An idle sweep, one type': [one.sweep],
     'An idle sweep, forty types': [forty.sweep],
   });
-  bench.goal('Round trips of a wake with forty types, against one', forty.wake / one.wake, 'at most', 1.5);
-  bench.goal(
+  bench.limit('Round trips of a wake with forty types, against one', forty.wake / one.wake, 'at most', 1.5);
+  bench.limit(
     'Round trips of an idle sweep with forty types, against one',
     forty.sweep / one.sweep,
     'at most',

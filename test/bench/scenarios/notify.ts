@@ -15,7 +15,7 @@ export const scenario: Scenario = async (bench) => {
   });
   const rates = { 'Producers without `RELAYBOX_NOTIFY`': off, 'Producers with `RELAYBOX_NOTIFY`': on };
   bench.record('producing', rates);
-  bench.goal("Producers' rate with `RELAYBOX_NOTIFY`, against without", ratio(on, off), 'at least', 0.8);
+  bench.limit("Producers' rate with `RELAYBOX_NOTIFY`, against without", ratio(on, off), 'at least', 0.8);
 };
 
 /** A contender that returns transactions per second. A session listens, as a host would. */

@@ -34,7 +34,7 @@ export const scenario: Scenario = async (bench) => {
     bench.orm({ name, cpuMs: median(onTx), ratio: ratio(onTx, onPool) });
     ratios.push(ratio(onTx, onPool));
   }
-  bench.goal(
+  bench.limit(
     'CPU of an ORM on `tx`, against its own pool: the highest ratio',
     Math.max(...ratios),
     'at most',

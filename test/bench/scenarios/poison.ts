@@ -19,7 +19,7 @@ export const scenario: Scenario = async (bench) => {
     none: await contender(() => false),
     poison: await contender((n) => n % 1_000 === 321),
   });
-  bench.goal(
+  bench.limit(
     'Batch handler with one poison message in 1,000, against none',
     ratio(poison, none),
     'at least',

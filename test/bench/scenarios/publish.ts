@@ -53,11 +53,8 @@ const brokers = {
 /** The relay with its default settings, beside the AWS SDK sending the same entries with as many calls in flight. */
 export const scenario: Scenario = async (bench) => {
   const messages = bench.size(20_000);
-  for (const [name, answerMs] of [
-    ['SQS', 10],
-    ['EventBridge', 10],
-    ['SQS', 0],
-  ] as const) {
+  const answerMs = 10;
+  for (const name of ['SQS', 'EventBridge'] as const) {
     const { publisher, call } = brokers[name](await startBroker(bench, { answerMs }));
     const ours = await relay(bench, 'keep', { run: (store) => runOnce(store, 'keep', publisher, {}) });
     const send = (count: number) =>

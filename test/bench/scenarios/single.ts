@@ -17,10 +17,10 @@ export const scenario: Scenario = async (bench) => {
     [GRAPHILE_TUNED]: await graphileSpeed(bench, 'once, tuned', count),
     [GRAPHILE_TWICE]: await graphileSpeed(bench, 'can write twice', count),
   });
-  bench.goal('Round trips per message of `inboxHandler`', rows['`inboxHandler`'].trips, 'at most', 2.15);
-  bench.goal('Single messages, against pg-boss', rows[PG_BOSS].ratio, 'at least', 3);
-  bench.goal('Single messages, against graphile-worker', rows[GRAPHILE].ratio, 'at least', 0.95);
-  bench.goal(
+  bench.limit('Round trips per message of `inboxHandler`', rows['`inboxHandler`'].trips, 'at most', 2.15);
+  bench.limit('Single messages, against pg-boss', rows[PG_BOSS].ratio, 'at least', 3);
+  bench.limit('Single messages, against graphile-worker', rows[GRAPHILE].ratio, 'at least', 0.95);
+  bench.limit(
     'CPU for a single message, against the tuned graphile-worker',
     rows[GRAPHILE_TUNED].cpuRatio,
     'at most',

@@ -16,7 +16,7 @@ export const scenario: Scenario = async (bench) => {
   );
   const tookMs = (count * 1000) / (await drain(handler, count));
   const busyMs = upTo(count).reduce((sum, n) => sum + lengthMs(n), 0);
-  bench.goal(
+  bench.limit(
     'Share of time that eight slots are busy, if one message in fifty takes 1 s and the others 20 ms (no network)',
     busyMs / (SLOTS * tookMs),
     'at least',

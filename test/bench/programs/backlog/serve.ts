@@ -1,7 +1,7 @@
-/** What the benchmark asks of a worker's process. Only an `sqsConsumer` gets events. */
+/** What the benchmark asks of a worker's process. Without events, the worker finds the backlog in its table. */
 export interface Backlog {
   readonly count: number;
-  readonly events?: readonly unknown[];
+  readonly events?: readonly unknown[] | undefined;
 }
 
 export interface Times {

@@ -1,0 +1,18 @@
+/** Lambda gives CPU by memory, and a whole core at this size. */
+const WHOLE_CORE_MB = 1_769;
+
+/** The construct's default memory for each function. */
+export const DEFAULT_MB = { producer: 512, relay: 512, ingest: 256, handler: 512 } as const;
+
+export function coreShare(megabytes: number): number {
+  return megabytes / WHOLE_CORE_MB;
+}
+
+/** Node's flags on Lambda. The first makes V8 refuse the compiled code that Node ships for its own modules. */
+export function lambdaFlags(megabytes: number): string[] {
+  return [
+    '--expose-gc',
+    `--max-semi-space-size=${Math.floor(megabytes / 20)}`,
+    `--max-old-space-size=${Math.ceil(megabytes * 0.9)}`,
+  ];
+}

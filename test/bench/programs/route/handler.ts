@@ -1,0 +1,3 @@
+import { singleHandler } from '../../contenders/handlers.ts';
+
+export const handler = singleHandler({});
