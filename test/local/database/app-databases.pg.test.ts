@@ -162,6 +162,27 @@ test('the advice for a database that becomes the only one brings the old data ba
   expect(again.said).toEqual([]);
 });
 
+test('the advice for stages that fall back to --url gives each its own data back', async () => {
+  const { url, name, pool } = await ownDatabase();
+  const stages = (source: string) => ['Dev', 'Prod'].map((stack) => databaseOf('app', source, stack));
+  const paths = [`Dev=${creating('dev')}`, `Prod=${creating('prod')}`];
+  const before = await start(url, ...paths).open(...stages('orders'));
+  await pool.query('CREATE TABLE kept ()');
+  warnings();
+  const { open, said } = start(url);
+  expect(await open(...stages('sales'))).toEqual([url, url]);
+  expect(said.join()).toContain(`runs on ${name}, and no longer`);
+  for (const [place, stack] of ['Dev', 'Prod'].entries()) {
+    const old = new URL(before[place] ?? '').pathname.slice(1);
+    const [, wanted] = new RegExp(`(\\w+) for ${stack}`).exec(said.join()) ?? [];
+    await query('postgres', server, `ALTER DATABASE ${old} RENAME TO ${wanted}`);
+  }
+  const again = start(url);
+  const [dev, prod] = await again.open(...stages('sales'));
+  expect([await tablesAt(dev), await tablesAt(prod)]).toEqual([['dev'], ['prod']]);
+  expect(again.said).toEqual([]);
+});
+
 test('a database at --url that already has tables stays shared, with a warning', async () => {
   const { url, pool } = await ownDatabase();
   await pool.query('CREATE TABLE kept ()');
