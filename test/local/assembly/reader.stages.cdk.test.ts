@@ -178,6 +178,10 @@ describe('two stages of one service', () => {
     expect(offered(warnings[0]).map((folder) => folder.split('-').at(-1))).toEqual(['Dev', 'Prod']);
   });
 
+  test('are told that --app does not synthesise at the start', () => {
+    expect(copies(namedBus).warnings[0]).toContain('run "cdk synth" before');
+  });
+
   test('are offered no folder that holds both', () => {
     const { warnings } = start((app) => {
       const outer = new Stage(app, 'Eu', { env: DEV });
