@@ -91,6 +91,7 @@ export const acceptedInApi: Accepted = {
   '0.13.0': [[/ defineMessages is gone or/, GENERIC]],
   '0.14.0': [[/ defineMessages is gone or/, GENERIC]],
   '0.15.0': [[/ defineMessages is gone or/, GENERIC]],
+  '0.16.0': [[/ defineMessages is gone or/, GENERIC]],
 };
 
 export const acceptedInCli: Accepted = {
