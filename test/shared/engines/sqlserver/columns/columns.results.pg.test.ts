@@ -36,7 +36,6 @@ const differences: readonly { calls: RegExp; postgres?: string[]; sqlServer?: st
   // Each engine has one box whose Failed messages it must search for.
   { calls: /^operations\.traffic\.ended, outbox/, postgres: ['count'] },
   { calls: /^operations\.traffic\.ended, inbox/, sqlServer: ['count'] },
-  { calls: /^operations\.pause/, postgres: ['paused_by', 'paused_reason'] },
   // `ended` tells apart the rows of one id in PostgreSQL's archive.
   { calls: /^operations\.erasures\.(?:read|find)/, postgres: ['ended'] },
   { calls: /^operations\.erasures\.keys/, sqlServer: ['digest'] },
