@@ -78,7 +78,10 @@ export function marks<Tx>(engine: MarkStatements, locked: LockedKeys): Marks<Tx>
 
     async markEnded(transaction, message, policy) {
       const { executor } = transaction;
-      const write = engine.failing([endedRow(message, policy)]);
+      // A deployment may have removed the hook since the handler gave up.
+      const write = engine.failing([
+        { ...endedRow(message, policy), compensated: policy.hasOnFailed === true },
+      ]);
       if (hasKey(message))
         return await mark(transaction, (ifLocked) => engine.markUnderKey(executor, message, write, ifLocked));
       const { rows } = await write(executor);

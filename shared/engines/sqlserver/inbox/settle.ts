@@ -117,6 +117,11 @@ const entry = `JSON_MODIFY(f.[entry], '$.dueSince', CASE WHEN f.[keeps_age] = 1 
 /** Waits in a row share one entry. */
 const waitsAgain = `JSON_VALUE(f.[entry], '$.notYet') = N'true' AND ${ofLastAttempt('i', 'notYet')} = N'true'`;
 
+/** The `onFailed` of the row has completed, also if that was before a requeue. Releases up to 0.16.0 left no mark. */
+export function compensated(alias: string): string {
+  return `${alias}.[Attempts] LIKE N'%"onFailed":true%'`;
+}
+
 /** Writes failed attempts. */
 export function failing(names: Names, rows: readonly FailureRow[]): Write {
   const text = `
@@ -124,13 +129,14 @@ UPDATE i SET [State] = f.[state], [BlocksKey] = f.[blocks_key], [LastError] = f.
   [ProcessedAtUtc] = CASE WHEN f.[state] = 3 THEN ${now} END,
   [NextAttemptAtUtc] = ${later('f.[wait] * 1000')}, [LostLeases] = 0, ${endLease},
   [RetryCount] = f.[retry_count], [FinalAttempt] = f.[final_attempt],
-  [Attempts] = CASE WHEN f.[entry] IS NULL THEN i.[Attempts]
+  [Attempts] = CASE WHEN f.[compensated] = 1 AND ISJSON(i.[Attempts]) = 1 THEN JSON_MODIFY(i.[Attempts], '$[0].onFailed', f.[compensated])
+    WHEN f.[entry] IS NULL THEN i.[Attempts]
     WHEN ${waitsAgain} THEN ${withAttempt('f.[entry]', 1)}
     ELSE ${withAttempt(entry)} END
 OUTPUT ${idText('inserted.[Id]')} AS [id], CASE WHEN inserted.[State] = 3 THEN 1 ELSE 0 END AS [ended]
 FROM OPENJSON(@p1) WITH ([id] UNIQUEIDENTIFIER, [token] UNIQUEIDENTIFIER, [state] INT,
   [wait] FLOAT, [blocks_key] BIT, [last_error] NVARCHAR(MAX),
-  [retry_count] INT, [final_attempt] INT, [keeps_age] BIT, [entry] NVARCHAR(MAX) AS JSON) AS f
+  [retry_count] INT, [final_attempt] INT, [keeps_age] BIT, [compensated] BIT, [entry] NVARCHAR(MAX) AS JSON) AS f
 INNER LOOP JOIN ${names.inbox} AS i ${writing} ON i.[Id] = f.[id]
 WHERE ${fence('f.[token]')}`;
   return (executor) => executor.query(text, [JSON.stringify(rows)]);
