@@ -9,6 +9,7 @@ const source = fileURLToPath(new URL('../../cli/main.ts', import.meta.url));
 export const cliMain = (): string => process.env['RELAYBOX_TEST_CLI'] ?? source;
 
 export interface CliRun {
+  /** Null if a signal ended it. */
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
@@ -21,23 +22,28 @@ export async function cli(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Promise<CliRun> {
-  const child = spawn(process.execPath, [cliMain(), ...args], {
+  const { child, ended } = startNode([cliMain(), ...args], env);
+  child.stdin.end();
+  return await ended;
+}
+
+/** Starts Node with only these variables, and collects what it prints. */
+export function startNode(args: readonly string[], env: Readonly<Record<string, string>>) {
+  const child = spawn(process.execPath, args, {
     env: { PATH: process.env['PATH'], NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'], ...env },
-    stdio: ['ignore', 'pipe', 'pipe'],
   });
-  let stdout = '';
-  let stderr = '';
-  child.stdout.on('data', (chunk) => {
-    stdout += String(chunk);
-  });
-  child.stderr.on('data', (chunk) => {
-    stderr += String(chunk);
-  });
-  const code = await new Promise<number | null>((resolve, reject) => {
+  const output = { stdout: '', stderr: '' };
+  for (const stream of ['stdout', 'stderr'] as const)
+    child[stream].on('data', (chunk) => {
+      output[stream] += String(chunk);
+    });
+  // The command may end before it reads.
+  child.stdin.on('error', () => {});
+  const ended = new Promise<CliRun>((resolve, reject) => {
     child.once('error', reject);
-    child.once('close', resolve);
+    child.once('close', (code) => resolve({ code, ...output, json: () => JSON.parse(output.stdout) }));
   });
-  return { code, stdout, stderr, json: () => JSON.parse(stdout) as unknown };
+  return { child, ended, output };
 }
 
 /** A local server for Lambda's Invoke API, backed by a test's handler. */

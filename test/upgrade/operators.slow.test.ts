@@ -10,8 +10,10 @@ import { cli, fakeLambda } from '../support/cli.ts';
 import { enter, startConsoleProcess } from '../support/console.ts';
 import { engine } from '../support/engine/engine.ts';
 import { adminEngine } from '../support/engine/lambda.ts';
+import { failedColumns } from '../support/engine/operations.ts';
 import { addRenewal, pass, RENEWAL, shopWith, sweep } from '../support/engine/removed-type.ts';
 import { secondsFromNow } from '../support/engine/values.ts';
+import { atTerminal } from '../support/terminal.ts';
 import { Lambda } from './lambda.ts';
 
 const last = inject('builds').at(-1);
@@ -45,6 +47,30 @@ async function operate(maintain: (event: unknown) => Promise<unknown>) {
   return { run, env: lambda.env };
 }
 
+/** Has 1,200 Failed messages requeued after a question, and returns how many stay Failed. */
+async function requeueWhile(env: Readonly<Record<string, string>>, meanwhile: number): Promise<number> {
+  const fail = (count: number) =>
+    db.insertMany('inbox', Array(count).fill({ message_type: 'pay', ...failedColumns() }));
+  onTestFinished(async () => void (await db.remove('inbox', { message_type: 'pay' })));
+  await fail(1200);
+  const person = atTerminal(['requeue', '--all', '--type', 'pay', '--json', '--function', 'maintain'], env);
+  await person.question();
+  if (meanwhile > 0) await fail(meanwhile);
+  const { code, json } = await person.yes();
+  expect([code, json()]).toEqual([
+    0,
+    {
+      command: 'requeue',
+      dryRun: false,
+      changed: Array(1200).fill({ id: expect.any(String), box: 'inbox' }),
+      refused: [],
+      next: null,
+      empty: false,
+    },
+  ]);
+  return await db.count('inbox', { state: 3 });
+}
+
 test("the last release's command line and console work with today's maintain function", async () => {
   vi.stubEnv('RELAYBOX_TEST_CLI', join(folder, 'dist/cli/main.js'));
   onTestFinished(() => void vi.unstubAllEnvs());
@@ -54,6 +80,8 @@ test("the last release's command line and console work with today's maintain fun
   expect(await run('doctor')).toContain('this deployment no longer has a handler');
   expect(await run('trace', delayed)).toContain('No handler asks for its type');
   expect(await run('trace', inThirdAttempt)).toContain('retried: no rate');
+
+  expect(await requeueWhile(env, 0)).toBe(0);
 
   const running = await startConsoleProcess(['--function', 'maintain'], env);
   onTestFinished(async () => void (await running.stop()));
@@ -68,11 +96,12 @@ test("today's command line works with the last release's maintain function", asy
   const lambda = await new Lambda().start({});
   const bundle = join(folder, 'dist/bundles/postgres/maintain');
   lambda.functions.set('maintain', { folder: bundle, handler: 'index.handler', variables });
-  const { run } = await operate((event) => lambda.invoke('maintain', event));
+  const { run, env } = await operate((event) => lambda.invoke('maintain', event));
 
   expect(await run('status')).toContain(RENEWAL);
   expect(await run('doctor')).toContain('worker');
   expect(await run('trace', delayed)).toContain('Scheduled by a delay');
   expect(await run('trace', inThirdAttempt)).toContain('leased');
   expect(await run('show', inThirdAttempt)).toMatch(/^failed +2 times/m);
+  expect(await requeueWhile(env, 300)).toBe(300);
 });

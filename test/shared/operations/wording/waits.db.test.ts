@@ -1,5 +1,4 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { scheduledNote } from '../../../../shared/operations/wording/waits.ts';
 import { cli } from '../../../support/cli.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { operatingOn } from '../../../support/engine/operations.ts';
@@ -64,13 +63,4 @@ test('the confirmation of a discard counts the scheduled jobs', async () => {
   expect(await printed('discard --all --type order.placed --state waiting --reason test')).toContain(
     'Really discard 15 messages? This includes 2 scheduled messages that have never been tried.',
   );
-});
-
-test.each([
-  [13, 'This may include scheduled messages'],
-  [14, 'at least 1 scheduled message that has'],
-])('after a first page of %i, it says "%s"', async (limit, text) => {
-  const selection = { all: true, messageType: 'order.placed', state: 'waiting', limit };
-  const page = await ask({ command: 'discard', ...selection, reason: 'test', by: 'test', dryRun: true });
-  expect(scheduledNote([page], 'waiting')).toContain(text);
 });

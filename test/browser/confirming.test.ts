@@ -1,0 +1,191 @@
+/** A person takes a minute to confirm, and the tables change meanwhile. */
+import { randomUUID } from 'node:crypto';
+import type { Page } from 'playwright-core';
+import { afterAll, beforeEach, expect, it } from 'vitest';
+import { startConsoleProcess } from '../support/console.ts';
+import { engine } from '../support/engine/engine.ts';
+import { failedColumns, operatingOn } from '../support/engine/operations.ts';
+import { daysAgo } from '../support/engine/values.ts';
+import { claimRequest, limits } from '../support/inbox-rows.ts';
+import { button, inspect, see, watchedBrowser } from './browser.ts';
+
+const db = await engine.createDatabase();
+const { ask } = operatingOn(db);
+const running = await startConsoleProcess(['--url', db.url, '--by', 'bob']);
+const browser = await watchedBrowser();
+beforeEach(() => db.clear());
+afterAll(async () => {
+  await running.stop();
+  await db.drop();
+});
+
+const [PENDING, FAILED, DISCARDED] = [0, 3, 4];
+const failed = failedColumns();
+const FAILED_PAYMENTS = 'messages?box=inbox&messageType=pay&state=failed';
+
+/** Returns the ids in the order of a change's pages. */
+async function add(count: number, columns: object, box: 'inbox' | 'outbox' = 'inbox'): Promise<string[]> {
+  const ids = Array.from({ length: count }, () => randomUUID()).sort();
+  await db.insertMany(
+    box,
+    ids.map((id) => ({ id, message_type: 'pay', ...columns })),
+  );
+  return ids;
+}
+
+async function idsIn(state: number): Promise<string[]> {
+  return (await db.rows('inbox', { state }, { columns: ['id'] })).map(({ id }) => String(id)).sort();
+}
+
+async function open(view: string): Promise<Page> {
+  const page = await browser.newPage();
+  await page.goto(`${running.url}#${view}`);
+  return page;
+}
+
+/** Runs `work` after the nth dry run or change of a discard, before the page gets its answer. */
+async function after(page: Page, nth: number, kind: 'dry run' | 'change', work: () => Promise<unknown>) {
+  const seen = { requests: 0 };
+  await page.route('**/requests', async (route) => {
+    const { command, dryRun } = route.request().postDataJSON();
+    const response = await route.fetch();
+    if (command === 'discard' && kind === (dryRun ? 'dry run' : 'change') && ++seen.requests === nth)
+      await work();
+    await route.fulfill({ response });
+  });
+  return seen;
+}
+
+async function askToDiscard(page: Page, count: string): Promise<() => Promise<void>> {
+  await button(page, 'Discard all matching').click();
+  const yes = button(page, `Discard ${count} messages`);
+  await yes.waitFor();
+  await page.getByRole('dialog').getByLabel('Reason').fill('test orders');
+  return () => yes.click();
+}
+
+it('discards only what its dialog counted, whatever fails at the question or between two pages', async () => {
+  const counted = await add(2300, failed);
+  const page = await open(FAILED_PAYMENTS);
+  await after(page, 1, 'change', () => add(300, failed));
+  const yes = await askToDiscard(page, '2,300');
+  await add(300, failed);
+  await yes();
+  await see(page, 'Discarded 2,300 messages.');
+  expect(await idsIn(DISCARDED)).toEqual(counted);
+});
+
+it('leaves and reports what a colleague requeues, at the question and between two pages', async () => {
+  const counted = await add(2300, failed);
+  const [early, late] = [counted[0], counted.at(-1)];
+  const page = await open(FAILED_PAYMENTS);
+  await after(page, 1, 'change', () => ask({ command: 'requeue', ids: [late] }));
+  const yes = await askToDiscard(page, '2,300');
+  await ask({ command: 'requeue', ids: [early] });
+  await yes();
+  await see(page, 'Discarded 2,298 messages. 2 left unchanged: The message no longer matches');
+  expect(await idsIn(PENDING)).toEqual([early, late]);
+});
+
+it('spares the backlog of a type that gets its handler while the dialog is open', async () => {
+  const junk = await add(3, { message_type: 'junk' });
+  await add(5, {});
+  const page = await open('messages?box=inbox&unhandled=true&state=pending');
+  const yes = await askToDiscard(page, '8');
+  await db.instance().inbox.claim(claimRequest({ messageType: 'pay', limit: 1 }));
+  await yes();
+  await see(page, 'Discarded 3 messages. 5 left unchanged');
+  expect(await idsIn(DISCARDED)).toEqual(junk);
+});
+
+it('shows the progress of its count, offers nothing before the end, and stops counting at Cancel', async () => {
+  await add(3300, failed);
+  const page = await open(FAILED_PAYMENTS);
+  const cancelled = Promise.withResolvers<void>();
+  const seen = await after(page, 2, 'dry run', () => cancelled.promise);
+  await button(page, 'Discard all matching').click();
+  await see(page, 'Counting messages… 1,000 so far');
+  expect(await page.getByRole('button', { name: /^Discard [\d,]+/ }).count()).toBe(0);
+  await button(page, 'Cancel').click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  cancelled.resolve();
+
+  // A new count takes four requests, so the first one has sent none after its second.
+  await askToDiscard(page, '3,300');
+  expect([seen.requests, await db.count('inbox', { state: FAILED })]).toEqual([2 + 4, 3300]);
+});
+
+it('stops a change between two pages, and says how many it has changed', async () => {
+  await add(2300, failed);
+  const page = await open(FAILED_PAYMENTS);
+  await after(page, 1, 'change', () => button(page, 'Stop').click());
+  await (await askToDiscard(page, '2,300'))();
+  await see(page, 'Discarded 1,000 messages. The operation stopped early');
+  expect(await db.count('inbox', { state: DISCARDED })).toBe(1000);
+});
+
+it('goes on with the counted messages after a failed request', async () => {
+  const counted = await add(2300, failed);
+  const page = await open(FAILED_PAYMENTS);
+  let changes = 0;
+  await page.route('**/requests', (route) => {
+    const { command, dryRun } = route.request().postDataJSON();
+    const fails = command === 'discard' && !dryRun && ++changes === 2;
+    return fails
+      ? route.fulfill({ status: 503, json: { error: { message: 'No database' } } })
+      : route.continue();
+  });
+  const yes = await askToDiscard(page, '2,300');
+  await yes();
+  await see(page, 'No database');
+  await add(300, failed);
+  await yes();
+  await see(page, 'Discarded 2,300 messages.');
+  expect(await idsIn(DISCARDED)).toEqual(counted);
+});
+
+it('counts the old messages of every page, and requeues them only if you include them', async () => {
+  await add(900, { ...failed, destination: 'orders' }, 'outbox');
+  await add(1500, { ...failed, destination: 'orders', created_at_utc: daysAgo(400) }, 'outbox');
+  const page = await open('messages?box=outbox&destination=orders&state=failed');
+  await button(page, 'Requeue all matching').click();
+  await see(page, 'Include 1,500 messages older than');
+  await button(page, 'Requeue 2,400 messages').click();
+  await see(page, 'Requeued 900 messages. 1,500 left unchanged');
+  await button(page, 'Requeue all matching').click();
+  await page.getByLabel('Include 1,500 messages').check();
+  await button(page, 'Requeue 1,500 messages').click();
+  await see(page, 'Requeued 1,500 messages.');
+});
+
+it('says before a requeue that onFailed has run', async () => {
+  const [id] = await add(3, {});
+  const policy = { onFailedKey: 'block', hasOnFailed: true } as const;
+  const claim = async () => (await db.inbox.claim(claimRequest({ messageType: 'pay' }))).messages;
+  await db.inbox.markFailed(
+    (await claim()).map((message) => ({ message, reason: 'no stock' })),
+    policy,
+  );
+  for (const message of await claim()) {
+    const transaction = await db.inbox.begin(limits);
+    await db.inbox.markEnded(transaction, message, policy);
+    await transaction.commit();
+  }
+  const page = await open(FAILED_PAYMENTS);
+  await button(page, 'Requeue all matching').click();
+  await see(page, 'onFailed has already run for 3 messages');
+  await inspect(page);
+  await see(await open(`message?id=${id}`), 'onFailed has run');
+});
+
+it("warns if a pause shortens a colleague's that began while the dialog was open", async () => {
+  const page = await open('');
+  await button(page, 'Pause by name').click();
+  await page.getByRole('dialog').getByLabel('Destination').fill('orders');
+  await page.getByLabel('Reason').fill('upgrade');
+  await page.getByLabel('Duration').selectOption('3600');
+  await ask({ command: 'pause', destination: 'orders', by: 'ada', reason: 'charges twice' });
+  await button(page.getByRole('dialog'), 'Pause').click();
+  await see(page, /Paused orders .*replaced a pause by ada \(charges twice\)/);
+  await inspect(page);
+});

@@ -1,0 +1,191 @@
+/** Each test takes a remedy from the printed text, follows it, and checks the data. */
+import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { Rejected } from '../../../shared/core/errors.ts';
+import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
+import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
+import type { DoctorResponse } from '../../../shared/operations/responses/index.ts';
+import { cli } from '../../support/cli.ts';
+import { engine } from '../../support/engine/engine.ts';
+import { lambdaEngine } from '../../support/engine/lambda.ts';
+import { operatingOn } from '../../support/engine/operations.ts';
+import { inboxRow } from '../../support/inbox-rows.ts';
+import { atTerminal } from '../../support/terminal.ts';
+
+const db = await engine.createDatabase();
+afterAll(() => db.drop());
+beforeEach(() => db.clear());
+afterEach(closeConnections);
+
+const { ask } = operatingOn(db);
+const settings = readSettings({ RELAYBOX_DATABASE_URL: db.url });
+const run = (line: string) => cli([...line.split(' '), '--url', db.url]);
+const effects = async () => (await db.effects.all()).sort();
+
+/** Every second order has a key. */
+async function receive(...orders: string[]): Promise<void> {
+  await db.inbox.ingest(
+    orders.map((id, at) => inboxRow({ externalMessageId: id, partitionKey: at % 2 ? id : null })),
+  );
+}
+
+interface Release {
+  readonly fulfils?: boolean;
+  /** Without it, the handler has no `onFailed`. */
+  readonly refunds?: (order: string) => boolean;
+}
+
+/** Runs this release of the handler until nothing is due. */
+async function work({ fulfils, refunds }: Release): Promise<void> {
+  const handler = inboxHandlerFor(lambdaEngine)(
+    {
+      settings,
+      messageType: 'order.placed',
+      ...(refunds && {
+        async onFailed({ id }, { tx }) {
+          await db.effects.write(tx, `refunded ${id}`);
+          if (!refunds(id)) throw new Rejected('The hook has a bug');
+        },
+      }),
+    },
+    async ({ id }, { tx }) => {
+      if (!fulfils) throw new Rejected('The API key has expired');
+      await db.effects.write(tx, `fulfilled ${id}`);
+    },
+  );
+  while ((await db.count('inbox', { state: 0 })) > 0) await handler({});
+}
+
+async function adviceOn(finding: RegExp): Promise<string> {
+  const { findings } = (await run('doctor --json')).json() as DoctorResponse;
+  return findings.find(({ what }) => finding.test(what))?.todo ?? expect.fail(`No finding has ${finding}`);
+}
+
+/** The listed messages of which `show` says this. */
+async function shownWith(text: string, list = 'failed --type order.placed'): Promise<string[]> {
+  const ids: string[] = [];
+  for (const id of (await run(list)).stdout.match(/\b[\da-f]{8}-[\da-f-]{27}\b/g) ?? [])
+    if ((await run(`show ${id}`)).stdout.includes(text)) ids.push(id);
+  return ids;
+}
+
+describe('a requeue after onFailed', () => {
+  const requeue = 'requeue --all --type order.placed';
+
+  it('warns before an order is both refunded and fulfilled, and show tells the orders apart', async () => {
+    await receive('a', 'b', 'c');
+    await work({ refunds: () => true });
+    await receive('d');
+    await work({});
+    expect(await adviceOn(/4 Failed messages/)).toContain('then requeue');
+
+    const warning = 'onFailed has already run for 3 messages';
+    expect((await run(`${requeue} --dry-run`)).stdout).toContain(warning);
+    const person = atTerminal([...requeue.split(' '), '--url', db.url]);
+    expect(await person.question()).toContain(warning);
+    await person.type('no\r');
+
+    await run(`discard ${(await shownWith('onFailed has run')).join(' ')} --reason refunded --yes`);
+    await run(`${requeue} --yes`);
+    await work({ fulfils: true, refunds: () => true });
+    expect(await effects()).toEqual(['fulfilled d', 'refunded a', 'refunded b', 'refunded c']);
+  });
+
+  it("refunds each order once, if you follow the doctor's advice for a missed hook", async () => {
+    await receive('a', 'b', 'c', 'd');
+    await work({ refunds: (order) => order !== 'b' });
+    const [advice = '', list] = (await adviceOn(/onFailed did not complete/)).split('\nrelaybox ');
+    const [, sign = ''] = /"relaybox show" says "(.+?)"/.exec(advice) ?? expect.fail(advice);
+
+    await run(`requeue ${(await shownWith(sign, list)).join(' ')} --yes`);
+    await work({ refunds: () => true });
+    expect(await effects()).toEqual(['refunded a', 'refunded b', 'refunded c', 'refunded d']);
+  });
+
+  it.each<[string, Release[], boolean]>([
+    ['completed, and was missed after a requeue', [{ refunds: () => true }, { refunds: () => false }], true],
+    ['completed, and was removed before a requeue', [{ refunds: () => true }, {}], true],
+    ['was missed, and was removed before a requeue', [{ refunds: () => false }, {}], false],
+  ])('remembers rightly a hook that %s', async (_, releases, hasRun) => {
+    await receive('a');
+    for (const release of releases) {
+      await run(`${requeue} --yes`);
+      await work(release);
+    }
+    expect(await effects()).toEqual(hasRun ? ['refunded a'] : []);
+    expect((await run(`${requeue} --dry-run`)).stdout.includes('onFailed')).toBe(hasRun);
+    expect(await shownWith('has run')).toHaveLength(hasRun ? 1 : 0);
+  });
+
+  it('does not count a hook that a deployment removed before it could run', async () => {
+    await receive('a');
+    await db.update('inbox', { final_attempt: 1, retry_count: 1, last_error: 'no stock' });
+    await db.sql({
+      postgres: `UPDATE ${db.tables.inbox} SET attempts = '[{"attempt":1,"at":"","reason":"no stock"}]'`,
+      sqlserver: `UPDATE ${db.tables.inbox} SET [Attempts] = N'[{"attempt":1,"at":"","reason":"no stock"}]'`,
+    });
+    await work({});
+    expect((await run(`${requeue} --dry-run`)).stdout).toBe('1 would be requeued\n');
+  });
+
+  it('says nothing of onFailed to a service without it', async () => {
+    await receive('a', 'b');
+    await work({});
+    const [{ id } = { id: '' }] = await db.rows('inbox');
+    for (const line of ['doctor', requeue, `${requeue} --dry-run`, `show ${id}`, `trace ${id}`]) {
+      const { stdout, stderr } = await run(line);
+      expect(stdout + stderr).toMatch(/requeue/);
+      expect(stdout + stderr).not.toContain('onFailed');
+    }
+  });
+
+  it("leaves a script's JSON and the list of attempts as they are", async () => {
+    await receive('a');
+    await work({ refunds: () => true });
+    const [{ id } = { id: '' }] = await db.rows('inbox');
+    const [shown] = (await ask({ command: 'show', id })).messages;
+    expect(shown?.attempts.map(Object.keys)).toEqual([['attempt', 'at', 'reason', 'stack']]);
+    const answer = { command: 'requeue', changed: [{ id, box: 'inbox' }], refused: [], next: null };
+    expect((await run(`${requeue} --json --dry-run`)).json()).toEqual({
+      ...answer,
+      dryRun: true,
+      empty: false,
+    });
+    expect(await ask({ command: 'requeue', ids: [id] })).toEqual({ ...answer, dryRun: false });
+  });
+});
+
+describe('a purge of the inbox within its retention', () => {
+  const purge = 'purge inbox --older-than 0';
+
+  it('names the risk where it asks for --yes, and its safe way runs no message twice', async () => {
+    await receive('a', 'b');
+    await work({ fulfils: true });
+    const { error } = (await run(`${purge} --json`)).json() as { error: { message: string } };
+    expect(error.message).toMatch(/handled twice.*Add --yes/);
+    const [, flag] = /leave out (--[\w-]+)/.exec(error.message) ?? expect.fail(error.message);
+
+    expect((await run(`${purge.replace(` ${flag} 0`, '')} --yes`)).code).toBe(0);
+    await receive('a', 'b', 'c');
+    await work({ fulfils: true });
+    expect(await effects()).toEqual(['fulfilled a', 'fulfilled b', 'fulfilled c']);
+  });
+
+  it('warns in a dry run, and still purges with --yes', async () => {
+    await receive('a');
+    await work({ fulfils: true });
+    expect((await run(`${purge} --dry-run`)).stderr).toContain('handled twice');
+    expect(await run(`${purge} --yes`)).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('handled twice'),
+    });
+    expect(await db.count('inbox')).toBe(0);
+  });
+
+  it.each(['purge outbox --older-than 0', 'purge inbox --older-than 30'])(
+    '%s has no risk to name',
+    async (line) => {
+      expect((await run(line)).stderr).toMatch(/^relaybox: Really remove(?!.*twice)/);
+    },
+  );
+});
