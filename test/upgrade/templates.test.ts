@@ -5,7 +5,7 @@ import { type Resources, templates } from '../releases/stacks.ts';
 process.env['CDK_VALIDATION'] = 'false';
 
 /** Parts of the logical ids that this version changes on purpose. Empty it after a release. */
-const CHANGED: readonly string[] = [];
+const CHANGED: readonly string[] = ['SharedTables', 'DroppedByFilter'];
 
 /** Of an asset, of a Lambda version, and of a migration's settings. */
 const HASH = /[0-9a-f]{64}|[0-9a-f]{32}\b|\([0-9a-f]{8}\)/g;
