@@ -67,7 +67,7 @@ test.each([
 test('the warning about a lost change leads to the mapping, which then takes every change as new', async () => {
   const events = snapshot.map((change) => cloudEvent(change));
   expect(await ingest(events)).toHaveLength(1);
-  expect(JSON.stringify(box.logs)).toContain('receive-foreign-events.md#receive-from-debezium');
+  expect(JSON.stringify(box.logs)).toContain('debezium.md#switch-a-running-inbox');
   expect(await ingest(events, await guidesMapping())).toHaveLength(1 + snapshot.length);
 });
 
