@@ -109,7 +109,7 @@ it('accounts for each id, and can be repeated', async () => {
   const answer = await erase({ ids: [done, archived, ...left] });
   expect(changedIds(answer)).toEqual([done, archived].sort());
   expect(left.map((id) => answer.refused.find((one) => one.id === id)?.reason)).toEqual([
-    expect.stringMatching(/is Failed\. Discard it/),
+    expect.stringMatching(/is Failed\. Requeue it/),
     expect.stringMatching(/has not finished/),
     expect.stringMatching(/No such message/),
   ]);
