@@ -102,6 +102,7 @@ function noRights({ role }: Login, { schema, owner }: Place): Error {
     [
       `The login ${role} may not use ${schema}.${MIGRATIONS_TABLE}, which belongs to ${owner}. So no file ran.`,
       'If the login has changed, see docs/migrations.md#change-the-login. To share the table, run the statement as an administrator.',
+      `It turns off the table's row-level security, so ${role} and every other role with rights on it can change the records of all folders.`,
     ],
     `GRANT USAGE ON SCHEMA ${schema} TO ${role}; GRANT SELECT, INSERT, UPDATE, DELETE ON ${schema}.${MIGRATIONS_TABLE} TO ${role}; ALTER TABLE ${schema}.${MIGRATIONS_TABLE} DISABLE ROW LEVEL SECURITY`,
   );
@@ -113,6 +114,7 @@ function elsewhere({ role, database }: Login, { schema, owner }: Place, forNewTa
       `The login ${owner} may have applied these files in the schema ${schema}, which is not the default schema of ${role}.`,
       `They would create empty copies of your tables, so none ran. If you want new tables, ${forNewTables}.`,
       `If ${role} replaces that login, run the statement as an administrator.`,
+      `It gives ${role} all rights of ${owner}, and replaces its search path, so add any schema that it still needs.`,
     ],
     `GRANT ${owner} TO ${role}; ALTER ROLE ${role} IN DATABASE ${database} SET search_path = ${[...new Set([schema, 'public'])].join(', ')}`,
   );

@@ -69,7 +69,7 @@ export async function refuseListedFiles(
       throw withRepair(
         [
           `${listed.name} is new to Relaybox, but ${table} says that it has run here. So no file ran.`,
-          'If that history is out of date, rename it. Otherwise record the file.',
+          `Record the file. If that history is wrong, and the file must still run here, rename the table ${table} instead.`,
         ],
         record.noteSql(listed),
       );

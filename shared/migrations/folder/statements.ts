@@ -64,7 +64,8 @@ function withCommits(steps: readonly Step[], oneByOne: boolean): Statement[] {
     if (control !== 'commit') statements.push({ ...step, digest: chained(statements.at(-1), step.sql) });
     if (control === 'commit' || (oneByOne && !begin)) commit();
   }
-  if (begin) throw refusal(begin.line, 'has a BEGIN that never ends. End it with COMMIT');
+  if (begin)
+    throw refusal(begin.line, 'has a BEGIN that never ends. If its changes must stay, end it with COMMIT');
   commit();
   return statements;
 }
@@ -73,7 +74,10 @@ function plainControlOf({ sql, line }: Step): 'begin' | 'commit' | undefined {
   const words = firstTokens(sql, 5).map(wordOf);
   const control = controlOf(words);
   if (control === 'rollback')
-    throw refusal(line, 'has a ROLLBACK, or prepares a transaction. Remove that transaction, or COMMIT it');
+    throw refusal(
+      line,
+      'has a ROLLBACK, or prepares a transaction. Remove that transaction with all its statements. Write COMMIT instead only if their changes must stay',
+    );
   if (control === 'commit' && !PLAIN_COMMIT.test(headOf(sql)))
     throw refusal(line, 'has a COMMIT with options, or without its semicolon. Write a plain COMMIT');
   return control;

@@ -47,7 +47,7 @@ export function blocksOf(statements: readonly Step[], oneByOne: boolean): Blocks
   }
   if (open && hasWork)
     warnings.push(
-      `begins a transaction at line ${open.line} and never ends it, so everything after that line is rolled back. End it with COMMIT.`,
+      `begins a transaction at line ${open.line} and never ends it, so everything after that line is rolled back. If those changes must stay, end it with COMMIT.`,
     );
   if (open) cutBefore(open);
   return { cuts, warnings };
