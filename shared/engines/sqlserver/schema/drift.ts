@@ -1,5 +1,5 @@
 /** Compares a database with the migrations. Each `IF … IS NULL` in them is a test for something that is missing. */
-import { canonical, type Drift, ofTrafficTable } from '../../common/migration/drift.ts';
+import { canonical, type Drift, ofTrafficTable, RECOVER } from '../../common/migration/drift.ts';
 import type { Step } from '../../common/migration/steps.ts';
 import type { Database } from '../driver/database.ts';
 import { literal, type Names } from '../names.ts';
@@ -40,6 +40,7 @@ export function expectations(steps: readonly Step[]): Expectation[] {
               what: `The ${kind} ${name}${table ? ` of ${table}` : ''} is missing`,
               repair: [text],
               lostTable: kind === 'table',
+              ...(kind === 'column' && { todo: RECOVER }),
             },
             ...(kind === 'table' ? lostKey(name, body) : []),
             ...(kind === 'index' ? brokenIndex(name, body, text) : []),

@@ -8,6 +8,8 @@ it.for([
   'To end it, run KILL with its request_owner_guid from sys.dm_tran_locks',
   'Run GRANT SELECT ON t TO <login>',
   'Run DROP INDEX "a\u200bb"',
+  'Run REVOKE CREATE ON SCHEMA public FROM PUBLIC',
+  'Run ALTER TABLE t ALTER COLUMN c TYPE timestamptz USING c::timestamptz',
   'Run TRUNCATE outbox_messages',
 ])('offers nothing for steps, placeholders and unknown statements: %s', (advice) => {
   expect(fixCommand(advice)).toBeUndefined();
