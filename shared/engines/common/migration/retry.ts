@@ -76,6 +76,6 @@ async function blocked(locks: Locks, name: string, waitSeconds: number): Promise
   const sessions = await locks.blockers().catch(() => []);
   const which = sessions.length > 0 ? ` Likely blockers: ${sessions.join('; ')}.` : '';
   return new SchemaError(
-    `The migration step "${name}" waited ${waitSeconds} s for a long-running transaction.${which} Run the migration again once that transaction has ended. If your handlers keep such transactions open, first run "relaybox pause --type <type> --reason upgrade --for 30m" for each of their types, and "relaybox resume --type <type>" afterwards. See docs/upgrade.md#a-busy-database.`,
+    `The migration step "${name}" waited ${waitSeconds} s for a long-running transaction.${which} Run the migration again once that transaction has ended. If your handlers keep such transactions open, first run "relaybox pause --type <type> --reason upgrade --for 30m" for each of their types, and "relaybox resume --type <type>" afterwards. Add --consumer for a handler that names one. See docs/upgrade.md#a-busy-database.`,
   );
 }

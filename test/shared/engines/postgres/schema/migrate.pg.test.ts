@@ -247,7 +247,7 @@ test('a login that may not create is told the grant, and can migrate once it has
       expect(error).toBeInstanceOf(SchemaError);
       const { message } = error as SchemaError;
       expect(message).toMatch(new RegExp(`${role}.*permission.*"${names.plain.schema}"`));
-      await db.pool.query(/Run (GRANT .* TO \S+),/.exec(message)?.[1] ?? 'SELECT no grant in the message');
+      await db.pool.query(/run (GRANT .* TO \S+)\./.exec(message)?.[1] ?? 'SELECT no grant in the message');
       expect((await migrate(pool, names)).pending).toEqual([]);
     }
   } finally {
