@@ -122,7 +122,7 @@ describe.for([
   it('the migration that a schema lacks', async () => {
     const names = ['--schema=-V it\'s #1 "$HOME" `id` !!', '--outbox-table=--json', '--inbox-table=in *'];
     const advice = await outputOf('doctor', ...names);
-    const command = /run "(relaybox migrate .*)" or deploy/.exec(advice)?.[1];
+    const command = /Run "(relaybox migrate .*)" or deploy/.exec(advice)?.[1];
     expect(command, advice).toBeDefined();
     const meant = await cli(['migrate', ...names, '--sql'], env);
     expect(paste(`${command} --sql`)).toBe(meant.stdout);

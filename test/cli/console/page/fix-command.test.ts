@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { fixCommand } from '../../../../cli/console/page/fix-command.ts';
+import { RECOVER } from '../../../../shared/engines/common/migration/drift.ts';
 
 it.for([
   'Run REINDEX DATABASE CONCURRENTLY app, then ALTER DATABASE app REFRESH COLLATION VERSION',
@@ -10,6 +11,8 @@ it.for([
   'Run DROP INDEX "a\u200bb"',
   'Run REVOKE CREATE ON SCHEMA public FROM PUBLIC',
   'Run ALTER TABLE t ALTER COLUMN c TYPE timestamptz USING c::timestamptz',
+  'Run "relaybox migrate" only if the text above advises it for your case.',
+  RECOVER,
   'Run TRUNCATE outbox_messages',
 ])('offers nothing for steps, placeholders and unknown statements: %s', (advice) => {
   expect(fixCommand(advice)).toBeUndefined();

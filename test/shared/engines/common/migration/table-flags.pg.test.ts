@@ -10,7 +10,7 @@ test.each([{ outboxTable: 'OutboxMessages', inboxTable: 'InboxMessages' }, { sch
     const db = await createEmptyDatabase();
     onTestFinished(() => db.drop());
     const check = () => checkSchema(db.pool, postgresNames(tables));
-    const [, advised = ''] = /run "relaybox (.*?)"/.exec(await check().then(() => '', String)) ?? [];
+    const [, advised = ''] = /Run "relaybox (.*?)"/.exec(await check().then(() => '', String)) ?? [];
     await cli([...advised.split(' '), '--url', db.url]);
     await expect(check()).resolves.toHaveProperty('version');
   },
