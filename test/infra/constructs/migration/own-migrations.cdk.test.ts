@@ -301,7 +301,7 @@ describe('a migration that fails', () => {
       (relaybox) => relaybox.addMigration('Tables', { folder: project().folder, baseline: '001' }),
       { migration: { timeout: Duration.minutes(15) } },
     );
-    for (const advice of ['at most 14 minutes', "Write '001.sql'"])
+    for (const advice of ['at most 14 minutes', "write '001.sql'"])
       Annotations.fromStack(stack).hasWarning('*', Match.stringLikeRegexp(advice));
   });
 
