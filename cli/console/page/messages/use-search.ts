@@ -1,8 +1,9 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { Responses } from '../../../../shared/operations/operate.ts';
 import type { ListedMessage } from '../../../../shared/operations/responses/index.ts';
 import { newestFirst } from '../../../../shared/operations/wording/found.ts';
 import type { Request } from '../../../target.ts';
+import { useAging } from '../age.tsx';
 import { ask, useApp } from '../api.ts';
 
 /** A search stops after this many new matches, until the operator asks for more. */
@@ -14,6 +15,8 @@ export interface Progress {
   readonly since: string | undefined;
   /** Where a search of a shorter period has stopped. */
   readonly from?: string;
+  /** When the search for the first of these messages began. */
+  readonly askedAt: number;
   readonly messages: readonly ListedMessage[];
   /** The latest answer. */
   readonly page?: Responses['find'];
@@ -27,12 +30,13 @@ let kept: Progress | undefined;
 
 /** A longer period goes on where the last search ended, and keeps its matches. */
 function progressFor(key: string, since: string | undefined, last: Progress | undefined): Progress {
-  const fresh = { key, since, messages: [], wanted: BATCH };
+  const fresh = { key, since, askedAt: Date.now(), messages: [], wanted: BATCH };
   if (last?.key !== key) return fresh;
   if (last.since === since) return last;
   const from = last.page?.next === null ? last.page.searchedTo : null;
   if (from === null || since === undefined || Date.parse(since) >= Date.parse(from)) return fresh;
-  return { ...fresh, from, messages: last.messages, wanted: last.messages.length + BATCH };
+  const { askedAt, messages } = last;
+  return { ...fresh, from, askedAt, messages, wanted: messages.length + BATCH };
 }
 
 /** Sends one bounded request after another, for as long as the view is open. */
@@ -40,7 +44,8 @@ export function useSearch(request: Request<'find'> & Pick<Progress, 'since'>, id
   const { since, ...rest } = request;
   const key = JSON.stringify([rest, id, useApp().version]);
   const [last, setLast] = useState(kept);
-  const progress = progressFor(key, since, last);
+  const progress = useMemo(() => progressFor(key, since, last), [key, since, last]);
+  useAging(progress.askedAt);
   const { from, messages, page, wanted, error } = progress;
   const running = page?.next !== null && messages.length < wanted && error === undefined;
   const update = (change: Partial<Progress>): void => {

@@ -36,9 +36,11 @@ export interface Trend {
 export type Scope = Params & { readonly box: Box };
 
 export function useHistory(fields: Omit<Request<'traffic'>, 'command'>): Answer<History> {
-  const { data: current, ...failure } = useAsk({ command: 'traffic', ...fields }, POLL_MS);
+  const { data: current, ...failure } = useAsk({ command: 'traffic', ...fields }, { everyMs: POLL_MS });
   const past = current && isComparable(current) ? earlier(current) : null;
-  const { data } = useAsk(past && { command: 'traffic', ...fields, since: past.since, until: past.until });
+  const { data } = useAsk(past && { command: 'traffic', ...fields, since: past.since, until: past.until }, {
+    ageless: true,
+  });
   if (!current) return failure;
   const before = data?.stepSeconds === current.stepSeconds ? data : undefined;
   return { ...failure, data: { current, before } };
@@ -83,7 +85,12 @@ export interface Forecast {
 
 /** The lanes whose backlog is clearing. Null asks nothing. */
 export function useForecasts(scope: Params | null): Forecast[] {
-  const { data } = useAsk(scope && { command: 'traffic', ...laneIn(scope), since: TREND_SECONDS }, POLL_MS);
+  const request: Request<'traffic'> | null = scope && {
+    command: 'traffic',
+    ...laneIn(scope),
+    since: TREND_SECONDS,
+  };
+  const { data } = useAsk(request, { everyMs: POLL_MS });
   if (!data) return [];
   return data.lanes.flatMap(({ lane, points }) => {
     const clearing = timeToClear(data, points);

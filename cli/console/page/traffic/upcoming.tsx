@@ -2,7 +2,7 @@ import type { LaneTraffic, TrafficResponse } from '../../../../shared/operations
 import { amount, laneLabel, oneLine, plural } from '../../../../shared/operations/wording/format.ts';
 import { overTime } from '../../../../shared/operations/wording/traffic.ts';
 import { useAsk } from '../api.ts';
-import { counts } from '../chart/axes.ts';
+import { counts, moment } from '../chart/axes.ts';
 import { Chart, type ChartSeries } from '../chart/chart.tsx';
 import { stacked } from '../chart/shapes.ts';
 import { Card, Loaded } from '../parts.tsx';
@@ -16,7 +16,8 @@ const RELOAD_MS = 900_000;
 
 export function Upcoming({ of, now }: { of: Scope; now: string }) {
   const until = new Date(Math.ceil(Date.parse(now) / RELOAD_MS) * RELOAD_MS + 86_400_000).toISOString();
-  const answer = useAsk({ command: 'traffic', ...of, since: 0, until });
+  // The card says when it was counted, because it is often older than the rest of the view.
+  const answer = useAsk({ command: 'traffic', ...of, since: 0, until }, { ageless: true });
   return <Loaded answer={answer}>{(data) => <DueChart {...data} />}</Loaded>;
 }
 
@@ -28,11 +29,13 @@ function DueChart(answer: TrafficResponse) {
   const lanes = answer.lanes
     .filter((lane) => waitingIn([lane]) > 0)
     .sort((a, b) => waitingIn([b]) - waitingIn([a]));
+  const counted = `Counted on ${moment(Date.parse(answer.now))}.`;
   if (lanes.length === 0)
     return (
       <Card title={TITLE}>
         <p class="empty">
-          {answer.more ? 'The count stopped early. Choose one lane.' : 'No waiting message is due by then.'}
+          {answer.more ? 'The count stopped early. Choose one lane.' : 'No waiting message is due by then.'}{' '}
+          {counted}
         </p>
       </Card>
     );
@@ -51,6 +54,7 @@ function DueChart(answer: TrafficResponse) {
       period={{ ...answer, releases: [] }}
       unit={counts}
       series={series}
+      note={counted}
     />
   );
 }
