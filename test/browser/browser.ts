@@ -26,7 +26,7 @@ function findChromium(): string {
 }
 
 /** A browser for one test file. A script error, a CSP violation or a request to another host fails the test. */
-export async function watchedBrowser(): Promise<BrowserContext> {
+export async function watchedBrowser({ timezoneId = 'Asia/Kolkata' } = {}): Promise<BrowserContext> {
   const browser = await chromium.launch({
     executablePath: findChromium(),
     args: ['--disable-gpu', '--disable-quic'],
@@ -34,7 +34,7 @@ export async function watchedBrowser(): Promise<BrowserContext> {
   const context = await browser.newContext({
     viewport: { width: 1280, height: 800 },
     locale: 'en-GB',
-    timezoneId: 'Asia/Kolkata',
+    timezoneId,
     permissions: ['clipboard-read', 'clipboard-write'],
   });
   // A wait ends before its test does, so that the error names the missing element.
@@ -68,11 +68,13 @@ export async function lookUp(page: Page, text: string): Promise<void> {
   await page.keyboard.press('Enter');
 }
 
+export const hasFocus = (target: Locator) => target.evaluate((element) => element.matches(':focus'));
+
 /** Reaches an element with the Tab key alone. */
 export async function tabTo(target: Locator): Promise<void> {
   await target.waitFor();
   for (let presses = 0; presses < 100; presses++) {
-    if (await target.evaluate((element) => element.matches(':focus'))) return;
+    if (await hasFocus(target)) return;
     await target.page().keyboard.press('Tab');
   }
   throw new Error(`The Tab key does not reach ${target}`);

@@ -35,8 +35,11 @@ export interface Trend {
 
 export type Scope = Params & { readonly box: Box };
 
-export function useHistory(fields: Omit<Request<'traffic'>, 'command'>): Answer<History> {
-  const { data: current, ...failure } = useAsk({ command: 'traffic', ...fields }, { everyMs: POLL_MS });
+export function useHistory(fields: Omit<Request<'traffic'>, 'command'>, isDown = false): Answer<History> {
+  const { data: current, ...failure } = useAsk(
+    { command: 'traffic', ...fields },
+    { everyMs: POLL_MS, isDown },
+  );
   const past = current && isComparable(current) ? earlier(current) : null;
   const { data } = useAsk(past && { command: 'traffic', ...fields, since: past.since, until: past.until }, {
     ageless: true,
@@ -84,13 +87,13 @@ export interface Forecast {
 }
 
 /** The lanes whose backlog is clearing. Null asks nothing. */
-export function useForecasts(scope: Params | null): Forecast[] {
+export function useForecasts(scope: Params | null, isDown = false): Forecast[] {
   const request: Request<'traffic'> | null = scope && {
     command: 'traffic',
     ...laneIn(scope),
     since: TREND_SECONDS,
   };
-  const { data } = useAsk(request, { everyMs: POLL_MS });
+  const { data } = useAsk(request, { everyMs: POLL_MS, isDown });
   if (!data) return [];
   return data.lanes.flatMap(({ lane, points }) => {
     const clearing = timeToClear(data, points);
