@@ -41,7 +41,7 @@ export function Traffic({ params }: { params: Params }) {
         <Tabs label="Box" tabs={boxes} />
         <Tabs label="Period" tabs={periods} />
       </Heading>
-      <PeriodForm key={`${since} ${until}`} scope={scope} params={params} />
+      <PeriodForm scope={scope} params={params} />
       <Loaded answer={answer}>{(history) => <Body history={history} scope={scope} params={params} />}</Loaded>
     </>
   );
@@ -49,7 +49,7 @@ export function Traffic({ params }: { params: Params }) {
 
 /** Empty for a whole box. */
 function laneNameOf({ destination, consumer, messageType }: Scope): string {
-  return oneLine([destination, consumer, messageType].filter(Boolean).join('/'), 80);
+  return oneLine([destination, consumer, messageType].filter(Boolean).join('/'));
 }
 
 function periodText(answer: TrafficResponse | undefined): string {

@@ -1,11 +1,12 @@
 import type { LaneTraffic, TrafficResponse } from '../../../../shared/operations/responses/index.ts';
-import { amount, laneLabel, oneLine, plural } from '../../../../shared/operations/wording/format.ts';
+import { amount, laneLabel, plural } from '../../../../shared/operations/wording/format.ts';
 import { overTime } from '../../../../shared/operations/wording/traffic.ts';
 import { useAsk } from '../api.ts';
 import { counts, moment } from '../chart/axes.ts';
 import { Chart, type ChartSeries } from '../chart/chart.tsx';
 import { stacked } from '../chart/shapes.ts';
 import { Card, Loaded } from '../parts.tsx';
+import { shortName } from '../short-name.ts';
 import { headline } from './charts.tsx';
 import type { Scope } from './history.ts';
 
@@ -39,8 +40,9 @@ function DueChart(answer: TrafficResponse) {
         </p>
       </Card>
     );
+  const names = lanes.map(({ lane }) => laneLabel(lane));
   const series = HUES.flatMap((hue, at) =>
-    lanes[at] ? seriesOf(oneLine(laneLabel(lanes[at].lane), 30), hue, [lanes[at]]) : [],
+    lanes[at] ? seriesOf(shortName(laneLabel(lanes[at].lane), 30, names), hue, [lanes[at]]) : [],
   );
   const others = lanes.slice(HUES.length);
   if (others.length > 0) series.push(seriesOf(plural(others.length, 'other'), 'grey', others));
