@@ -1,16 +1,16 @@
 /** Each test takes a remedy from the printed text, follows it, and checks the data. */
-import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Rejected } from '../../../shared/core/errors.ts';
-import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.ts';
-import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
-import { readSettings } from '../../../shared/lambda/settings/environment.ts';
-import type { DoctorResponse } from '../../../shared/operations/responses/index.ts';
-import { cli } from '../../support/cli.ts';
-import { engine } from '../../support/engine/engine.ts';
-import { lambdaEngine } from '../../support/engine/lambda.ts';
-import { operatingOn } from '../../support/engine/operations.ts';
-import { inboxRow } from '../../support/inbox-rows.ts';
-import { atTerminal } from '../../support/terminal.ts';
+import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { Rejected } from '../../shared/core/errors.ts';
+import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../shared/lambda/settings/environment.ts';
+import type { DoctorResponse } from '../../shared/operations/responses/index.ts';
+import { cli } from '../support/cli.ts';
+import { engine } from '../support/engine/engine.ts';
+import { lambdaEngine } from '../support/engine/lambda.ts';
+import { operatingOn } from '../support/engine/operations.ts';
+import { inboxRow } from '../support/inbox-rows.ts';
+import { atTerminal } from '../support/terminal.ts';
 
 const db = await engine.createDatabase();
 afterAll(() => db.drop());
@@ -54,6 +54,16 @@ async function work({ fulfils, refunds }: Release): Promise<void> {
     },
   );
   while ((await db.count('inbox', { state: 0 })) > 0) await handler({});
+}
+
+/** Puts the messages where their handler has given up, and `onFailed` is yet to run. */
+async function awaitOnFailed(attempts: string): Promise<void> {
+  await db.update('inbox', { final_attempt: 1, retry_count: 1, last_error: 'no stock' });
+  const { inbox } = db.tables;
+  await db.sql(
+    { postgres: `UPDATE ${inbox} SET attempts = $1`, sqlserver: `UPDATE ${inbox} SET [Attempts] = @p1` },
+    [attempts],
+  );
 }
 
 async function adviceOn(finding: RegExp): Promise<string> {
@@ -119,11 +129,7 @@ describe('a requeue after onFailed', () => {
 
   it('does not count a hook that a deployment removed before it could run', async () => {
     await receive('a');
-    await db.update('inbox', { final_attempt: 1, retry_count: 1, last_error: 'no stock' });
-    await db.sql({
-      postgres: `UPDATE ${db.tables.inbox} SET attempts = '[{"attempt":1,"at":"","reason":"no stock"}]'`,
-      sqlserver: `UPDATE ${db.tables.inbox} SET [Attempts] = N'[{"attempt":1,"at":"","reason":"no stock"}]'`,
-    });
+    await awaitOnFailed('[{"attempt":1,"at":"","reason":"no stock"}]');
     await work({});
     expect((await run(`${requeue} --dry-run`)).stdout).toBe('1 would be requeued\n');
   });
@@ -138,6 +144,29 @@ describe('a requeue after onFailed', () => {
       expect(stdout + stderr).not.toContain('onFailed');
     }
   });
+
+  it('leaves no word in the row that a search would find, or an erasure take', async () => {
+    await receive('a');
+    await work({ refunds: () => true });
+    await run('discard --all --type order.placed --reason refunded --yes');
+    for (const text of ['failed', 'true']) {
+      expect((await run(`find ${text}`)).code).toBe(1);
+      expect((await run(`erase --all --containing ${text} --reason asked --yes`)).stdout).toMatch(
+        /^0 erased/,
+      );
+    }
+  });
+
+  it.each(['null', '5', '[[1]]'])(
+    'completes at its first try if another program has set attempts to %s',
+    async (attempts) => {
+      await receive('a');
+      await awaitOnFailed(attempts);
+      const refunds = vi.fn(() => true);
+      await work({ refunds });
+      expect(refunds).toHaveBeenCalledOnce();
+    },
+  );
 
   it("leaves a script's JSON and the list of attempts as they are", async () => {
     await receive('a');
