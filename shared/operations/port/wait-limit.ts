@@ -23,13 +23,15 @@ export function closingTime(): Deadline {
 export class WaitLimit {
   readonly #closing = closingTime();
   readonly #waitSeconds: number;
+  readonly #signal: AbortSignal | undefined;
 
-  constructor(waitSeconds: number) {
+  constructor(waitSeconds: number, signal?: AbortSignal) {
     this.#waitSeconds = waitSeconds;
+    this.#signal = signal;
   }
 
   get isOver(): boolean {
-    return this.#closing.remainingMs() <= 0;
+    return this.#closing.remainingMs() <= 0 || this.#signal?.aborted === true;
   }
 
   /** The end of a wait for buckets that starts now. */

@@ -18,7 +18,7 @@ export async function replay(
   deployment: Deployment,
 ): Promise<ReplayResponse> {
   const { dryRun, ids, after } = request;
-  const waitLimit = new WaitLimit(request.waitSeconds);
+  const waitLimit = new WaitLimit(request.waitSeconds, deployment.signal);
   const page = await pageOf(store, request, deployment);
   const { since, until, candidates } = page;
   // Skip messages that are already replayed. They are in the right order, so their keys' later messages may follow.
