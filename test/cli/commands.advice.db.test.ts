@@ -101,6 +101,28 @@ describe('a requeue after onFailed', () => {
     expect(await effects()).toEqual(['fulfilled d', 'refunded a', 'refunded b', 'refunded c']);
   });
 
+  it('spares an order whose hook runs only while the question waits', async () => {
+    await receive('a', 'b');
+    await work({});
+    const person = atTerminal([...requeue.split(' '), '--url', db.url]);
+    expect(await person.question()).toBe('Really requeue 2 messages?');
+    const [{ id } = { id: '' }] = await db.rows('inbox', { external_message_id: 'a' });
+    await ask({ command: 'requeue', ids: [id] });
+    await work({ refunds: () => true });
+
+    expect((await person.yes()).stdout).toMatch(/^1 requeued, 1 refused\n.*\n.*onFailed has run/);
+    await work({ fulfils: true });
+    expect(await effects()).toEqual(['fulfilled b', 'refunded a']);
+  });
+
+  it('requeues the orders whose hook the question has named', async () => {
+    await receive('a');
+    await work({ refunds: () => true });
+    const person = atTerminal([...requeue.split(' '), '--url', db.url]);
+    await person.question();
+    expect((await person.yes()).stdout).toBe('1 requeued\n');
+  });
+
   it("refunds each order once, if you follow the doctor's advice for a missed hook", async () => {
     await receive('a', 'b', 'c', 'd');
     await work({ refunds: (order) => order !== 'b' });
