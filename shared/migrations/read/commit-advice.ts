@@ -13,7 +13,7 @@ const OBJECT_IN_USE = '55006';
 
 /** Both errors can depend on the rows, so the file may have run on an empty stage. */
 const IF_RUN_ELSEWHERE =
-  'A stage that has already run the file may then refuse it as changed. Keep the change, and run the statement that its refusal prints';
+  'If another stage has already run the file, it may then refuse the change. Keep the change, and run the statement from that refusal on that stage alone';
 
 /** An edit that keeps the rest of the file in one transaction, so that no write gets past a backfill. */
 export function editFor(code: string): string | undefined {

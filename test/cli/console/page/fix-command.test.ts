@@ -11,7 +11,7 @@ it.for([
   'Run DROP INDEX "a\u200bb"',
   'Run REVOKE CREATE ON SCHEMA public FROM PUBLIC',
   'Run ALTER TABLE t ALTER COLUMN c TYPE timestamptz USING c::timestamptz',
-  'Run "relaybox migrate" only if the text above advises it for your case.',
+  'Run "relaybox migrate" only if the advice above says so.',
   RECOVER,
   'Run TRUNCATE outbox_messages',
 ])('offers nothing for steps, placeholders and unknown statements: %s', (advice) => {
