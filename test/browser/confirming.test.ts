@@ -83,7 +83,7 @@ it('leaves and reports what a colleague requeues, at the question and between tw
   const yes = await askToDiscard(page, '2,300');
   await ask({ command: 'requeue', ids: [early] });
   await yes();
-  await see(page, 'Discarded 2,298 messages. 2 left unchanged: The message no longer matches');
+  await see(page, 'Discarded 2,298 messages. 2 left unchanged: The message is no longer Failed.');
   expect(await idsIn(PENDING)).toEqual([early, late]);
 });
 
@@ -94,7 +94,7 @@ it('spares the backlog of a type that gets its handler while the dialog is open'
   const yes = await askToDiscard(page, '8');
   await db.instance().inbox.claim(claimRequest({ messageType: 'pay', limit: 1 }));
   await yes();
-  await see(page, 'Discarded 3 messages. 5 left unchanged');
+  await see(page, 'Discarded 3 messages. 5 left unchanged: The message no longer matches');
   expect(await idsIn(DISCARDED)).toEqual(junk);
 });
 
