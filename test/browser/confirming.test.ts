@@ -93,6 +93,7 @@ it('spares the backlog of a type that gets its handler while the dialog is open'
   const page = await open('messages?box=inbox&unhandled=true&state=pending');
   const yes = await askToDiscard(page, '8');
   await db.instance().inbox.claim(claimRequest({ messageType: 'pay', limit: 1 }));
+  await db.expireInboxLeases();
   await yes();
   await see(page, 'Discarded 3 messages. 5 left unchanged: The message no longer matches');
   expect(await idsIn(DISCARDED)).toEqual(junk);
