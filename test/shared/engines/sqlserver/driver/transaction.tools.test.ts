@@ -280,3 +280,21 @@ describe("a session's application lock", () => {
     expect(next.connection !== connection).toBe(closed);
   });
 });
+
+test.each([
+  ['commit', 'rollback', true],
+  ['commit and begin', 'rollback', true],
+  ['commit and begin', 'commit', true],
+  [undefined, 'rollback', false],
+] as const)(
+  'after a script with a %s of its own, a %s closes the connection: %s',
+  async (ended, end, closed) => {
+    const begin = await start(({ includes }) => (includes('script') ? { ended } : undefined));
+    const { transaction, tx, connection } = await begin();
+    await tx.query('EXEC script', []).catch(() => undefined);
+    await transaction[end]().catch(() => undefined);
+    const next = await begin();
+    await next.transaction.rollback();
+    expect(next.connection !== connection).toBe(closed);
+  },
+);

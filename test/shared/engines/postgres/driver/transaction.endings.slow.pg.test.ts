@@ -1,0 +1,184 @@
+/** Seeded transactions that change their session, and then end in every way we know. `RELAYBOX_TEST_PROGRAMS` sets how many. */
+import middy from '@middy/core';
+import fc from 'fast-check';
+import pg from 'pg';
+import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
+import {
+  closeConnections,
+  inboxHandler,
+  sqsConsumer,
+  transactional,
+  withTransaction,
+} from '../../../../../shared/lambda/postgres/index.ts';
+import { lambdaContext, sqsEvent } from '../../../../../shared/testing/events.ts';
+import { hang, stopClock } from '../../../../support/clock.ts';
+import { postgres } from '../../../../support/engine/postgres.ts';
+import { order, settingsAt } from '../../../../support/engine/tour.ts';
+import { inboxRow } from '../../../../support/inbox-rows.ts';
+import { until } from '../../../../support/until.ts';
+
+const numRuns = Number(process.env['RELAYBOX_TEST_PROGRAMS'] ?? 60);
+const db = await postgres.createDatabase();
+const settings = settingsAt(db.url);
+beforeEach(() => db.clear());
+afterEach(() => closeConnections());
+afterAll(() => db.drop());
+
+const TIMEOUT_SECONDS = 900;
+const context = () => lambdaContext({ timeoutSeconds: TIMEOUT_SECONDS });
+const ignore = () => undefined;
+
+/** Each runs `work` in a transaction. */
+const ENTRIES = {
+  withTransaction: (work) => withTransaction(({ tx }) => work(tx), { settings, context: context() }),
+  'transactional()': (work) =>
+    middy({ timeoutEarlyInMillis: 0 })
+      .use(transactional({ settings }))
+      .handler((_, { relaybox }) => work(relaybox.tx))({}, context()),
+  sqsConsumer: (work) => sqsConsumer({ settings }, (_, { tx }) => work(tx))(sqsEvent(order()), context()),
+  async inboxHandler(work) {
+    await db.clear('inbox');
+    await db.inbox.ingest([inboxRow()]);
+    const options = { messageType: 'order.placed', parallelism: 1, settings };
+    await inboxHandler(options, (_, { tx }) => work(tx))({}, context());
+  },
+};
+
+const PRODUCERS = ['withTransaction', 'transactional()'];
+
+/** What "Session state" in docs/special-cases.md promises to undo. */
+const CHANGES = [
+  'SET search_path = acme, public',
+  'SET LOCAL search_path = acme, public',
+  'SET ROLE pg_monitor',
+  'SET LOCAL ROLE pg_monitor',
+  'SET SESSION AUTHORIZATION pg_monitor',
+  "SET TIME ZONE 'Pacific/Chatham'",
+  "SET app.tenant = 'acme'",
+  'SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY',
+  "SELECT set_config('app.tenant', 'acme', false)",
+  "SELECT set_config('role', 'pg_monitor', false)",
+  "DO $$ BEGIN SET work_mem = '7MB'; END $$",
+  "DO $$ BEGIN EXECUTE 'SET work_mem = ''7MB'''; END $$",
+  "DO $$ BEGIN PERFORM set_config('app.tenant', 'acme', false); END $$",
+];
+
+const submit = (tx, text: string) =>
+  new Promise((resolve, reject) => tx.query(new pg.Query(text)).on('end', resolve).on('error', reject));
+
+const WAYS = {
+  query: (tx, text) => tx.query(text),
+  'a query object': submit,
+  async 'a nested transaction'(tx, text) {
+    for (const each of ['BEGIN', text, 'COMMIT']) await tx.query(each);
+  },
+};
+
+const fail = () => Promise.reject(new Error('as asked'));
+
+/** Throws while the server runs a script that commits. */
+async function throwBeside(send, tx, script: string): Promise<never> {
+  const started = new Promise((resolve) => tx.once('notice', resolve));
+  const text = `DO $$ BEGIN RAISE NOTICE 'started'; END $$; SELECT pg_sleep(0.02); ${script}; COMMIT`;
+  await Promise.race([started, send(tx, text).catch(ignore)]);
+  return await fail();
+}
+
+/** `script` is a last change, which goes in the same text as the ending. */
+const ENDINGS = {
+  commit: (tx, script) => tx.query(script),
+  throw: (tx, script) => tx.query(script).then(fail),
+  'a failed statement': (tx, script) => tx.query(`${script}; SELECT 1 / 0`),
+  'a failed statement that is caught': (tx, script) => tx.query(`${script}; SELECT 1 / 0`).catch(ignore),
+  "the server's timeout": (tx, script) =>
+    tx.query(`${script}; SET LOCAL statement_timeout = 1; SELECT pg_sleep(600)`),
+  'its own COMMIT': (tx, script) => tx.query(`${script}; COMMIT`),
+  'its own COMMIT, whose error is caught': (tx, script) => tx.query(`${script}; COMMIT`).catch(ignore),
+  'its own COMMIT, and a failed statement': (tx, script) => tx.query(`${script}; END; SELECT 1 / 0`),
+  'its own COMMIT, and a new transaction': (tx, script) => tx.query(`${script}; COMMIT AND CHAIN`),
+  'its own COMMIT in a query object': (tx, script) => submit(tx, `${script}; COMMIT`).then(fail),
+  'its own ROLLBACK before the change': (tx, script) => tx.query(`SELECT 1; ROLLBACK; ${script}`),
+  'a throw beside its own COMMIT': (tx, script) => throwBeside(WAYS.query, tx, script),
+  'a throw beside its own COMMIT in a query object': (tx, script) => throwBeside(submit, tx, script),
+  "the invocation's timeout": async (tx, script, skip) => {
+    await tx.query(script);
+    skip(TIMEOUT_SECONDS * 1000);
+    await hang();
+  },
+  async 'a cut'(tx, script) {
+    await tx.query(script);
+    await db.endSession(tx);
+  },
+};
+
+const ORDINARY = ['throw', 'a failed statement', "the server's timeout"];
+
+/** Relaybox sets these three for each transaction, to the time that is left. */
+const SESSION = `SELECT current_user, session_user,
+  coalesce(current_setting('app.tenant', true), '') AS tenant,
+  (SELECT json_object_agg(name, setting) FROM pg_settings
+   WHERE context = 'user' AND name NOT IN ('statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout')
+     AND name NOT LIKE 'plpgsql.%') AS settings`;
+
+async function isOpen(pid: number): Promise<boolean> {
+  const rows = await db.sql({ postgres: `SELECT FROM pg_stat_activity WHERE pid = ${pid}`, sqlserver: '' });
+  return rows.length > 0;
+}
+
+const change = fc.constantFrom(...CHANGES);
+const programs = fc.record({
+  before: fc.array(fc.tuple(fc.constantFrom(...Object.keys(WAYS)), change), { maxLength: 3 }),
+  last: change,
+  ending: fc.constantFrom(...Object.keys(ENDINGS)),
+});
+/** So that no seed misses an ending, or a way to send a change. */
+const examples = [
+  ...Object.keys(ENDINGS).map((ending) => ({ before: [], last: CHANGES[0], ending })),
+  ...CHANGES.map((text) => ({ before: [['a query object', text]], last: 'SELECT 1', ending: 'commit' })),
+].map((program) => [program]);
+
+describe.each(Object.entries(ENTRIES))('after a transaction of %s', (entry, enter) => {
+  async function nextSession() {
+    let session: object;
+    await enter(async (tx) => {
+      [session] = (await tx.query(SESSION)).rows;
+    });
+    return session;
+  }
+
+  test('the next one is like a fresh one, and an ordinary rollback keeps its connection', async () => {
+    const skip = stopClock();
+    const fresh = await nextSession();
+    expect(fresh).toMatchObject({ tenant: '', settings: { search_path: '"$user", public' } });
+    const property = fc.asyncProperty(programs, async ({ before, last, ending }) => {
+      let pid: number;
+      const cutOff = Promise.withResolvers<void>();
+      const entered = enter(async (tx) => {
+        [{ pid }] = (await tx.query('SELECT pg_backend_pid() AS pid')).rows;
+        for (const [way, text] of before) await WAYS[way](tx, text);
+        await ENDINGS[ending](tx, last, (ms) => {
+          skip(ms);
+          // Nothing ends a producer's own code but Lambda.
+          if (PRODUCERS.includes(entry)) cutOff.resolve();
+        });
+      });
+      await Promise.race([entered.catch(ignore), cutOff.promise]);
+
+      expect(await nextSession()).toEqual(fresh);
+      if (ORDINARY.includes(ending)) expect(await isOpen(pid)).toBe(true);
+      if (ending.includes('its own'))
+        await until(
+          () => isOpen(pid),
+          (open) => !open,
+        );
+    });
+    await fc.assert(property, { seed: 17, numRuns: examples.length + numRuns, examples, endOnFailure: true });
+  });
+});
+
+test('a handler that throws beside its own COMMIT is not run again', async () => {
+  await ENTRIES.inboxHandler((tx) => throwBeside(WAYS.query, tx, 'SELECT 1'));
+  expect(await db.rows('inbox')).toMatchObject([
+    { state: 3, last_error: expect.stringContaining('ended prematurely by COMMIT') },
+  ]);
+});
