@@ -90,6 +90,45 @@ describe.each(versions)('Prisma $major', ({ Adapter, Prisma, PrismaClient }) => 
     expect(newClient).toHaveBeenCalledOnce();
   });
 
+  describe('with disposeExternalPool', () => {
+    const disposing = (pool) =>
+      new PrismaClient({ ...optionsOf(pool), adapter: new Adapter(pool, { disposeExternalPool: true }) });
+
+    /** A pool that the adapter builds by itself would find the database through these. */
+    beforeEach(() => {
+      const { hostname, port, username, password, pathname } = new URL(db.url);
+      const variables = { HOST: hostname, PORT: port, USER: username, PASSWORD: password };
+      for (const [name, value] of Object.entries({ ...variables, DATABASE: pathname.slice(1) }))
+        vi.stubEnv(`PG${name}`, decodeURIComponent(value));
+      return () => void vi.unstubAllEnvs();
+    });
+
+    test('a client whose engine has stopped serves no later transaction', async () => {
+      const engines: { stop(): Promise<void> }[] = [];
+      const { newClient, run } = service((pool) => {
+        const client = disposing(pool);
+        engines.push(client._engine);
+        return client;
+      });
+      // Prisma does this after a panic.
+      await run(() => engines[0].stop());
+      const undone = run((prisma) => create(prisma, 'undone').then(() => Promise.reject(new Error('Undo'))));
+      await expect(undone).rejects.toThrow('Undo');
+      await run((prisma) => create(prisma, 'kept'));
+      expect(await orders()).toEqual(['kept']);
+      expect(newClient).toHaveBeenCalledTimes(2);
+    });
+
+    test('a write after the stop is refused, instead of committing alone', async () => {
+      const client = await db.pool.connect();
+      onTestFinished(() => client.release());
+      const prisma = await prismaOn(disposing, client);
+      await prisma.$disconnect();
+      await expect(create(prisma, 'alone')).rejects.toThrow('Remove disposeExternalPool');
+      expect(await orders()).toEqual([]);
+    });
+  });
+
   test('bursts make a client for each connection, and not for each call', async () => {
     await closeConnections();
     onTestFinished(closeConnections);
