@@ -44,3 +44,15 @@ test('a handler that runs out of time in its own code is told to be faster', asy
     { last_error: expect.stringContaining('Make the handler faster') },
   ]);
 });
+
+test("the stack of what a handler throws on its signal is not read, which would decode the bundle's source map", async () => {
+  const skip = stopClock();
+  let reads = 0;
+  const error = Object.defineProperty(new Error('Aborted'), 'stack', { get: () => String(++reads) });
+  await handle(async (_, { signal }) => {
+    while (!signal.aborted) skip(100);
+    throw error;
+  });
+  expect(await db.rows('inbox')).toMatchObject([{ last_error: expect.stringMatching(/^Timed out/) }]);
+  expect(reads).toBe(0);
+});
