@@ -1,4 +1,5 @@
 /** Each way in which mssql's README uses a transaction, on `tx` and with the real driver. This server runs no SQL. */
+import { once } from 'node:events';
 import { Writable } from 'node:stream';
 import { finished, pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
@@ -222,6 +223,23 @@ describe.each(Object.entries(sqlServerEntries))('in %s', (_, enter) => {
     expect(await outcome(work)).toMatch(
       /^written(, later)? throws (A statement was still running|The message stays)/,
     );
+  });
+
+  test.each<[string, (tx: SqlServerTx) => sql.Request]>([
+    ['new sql.Request(tx)', (tx) => new sql.Request(tx)],
+    ['tx.request()', (tx) => tx.request()],
+  ])('a stream on %s that has failed and stays paused does not stall the commit', async (_, requestOn) => {
+    const { outcome } = await start(({ includes }) =>
+      includes('refused') ? { error: 2627, sets: [['n', 1, 2, 3]] } : undefined,
+    );
+    const work: Work = async (tx) => {
+      const request = Object.assign(requestOn(tx), { stream: true });
+      // As for a reader that has given up at the error.
+      request.on('row', () => request.pause());
+      void request.query('SELECT refused');
+      await once(request, 'error');
+    };
+    expect(await outcome(work)).toBe('refused, commit');
   });
 
   test('a read that is abandoned before its start does not stop the commit', async () => {
