@@ -1,15 +1,20 @@
 import {
   App,
+  Aspects,
+  Aws,
   aws_events as events,
   aws_lambda as lambda,
+  PhysicalName,
   Stack,
   aws_secretsmanager as secrets,
   aws_sns as sns,
   aws_sqs as sqs,
 } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
+import { flatten } from '../../../infra/facts/template.ts';
 import { Database, Destination, type QueueDestinationOptions, Relaybox } from '../../../infra/index.ts';
+import { databaseIn, env, newStack } from '../../support/infra/findings.ts';
 import { inline } from '../../support/infra/inline.ts';
 import { theApp } from '../../support/infra/the-app.ts';
 
@@ -77,4 +82,39 @@ test('an unknown format is refused', () => {
 test('the ready-made app passes a format on', () => {
   const stack = theApp({ 'relaybox:destinations': { t: { arn: arn('sns', 't'), format: 'plain' } } });
   expect(JSON.stringify(variableOf(stack, 'RELAYBOX_DESTINATIONS'))).toContain('\\"format\\":\\"plain\\"');
+});
+
+describe('a queue that the app defines in another account', () => {
+  /** The relay's settings, after `rename` has changed the queue. */
+  function settingsFor(queueName: string, rename: (queue: sqs.CfnQueue) => void = () => {}): string {
+    const stack = newStack();
+    const partner = new Stack(stack.node.root, 'Partner', { env: { ...env, account: '222222222222' } });
+    const queue = new sqs.Queue(partner, 'Queue', { queueName });
+    Aspects.of(queue).add({ visit: (node) => node instanceof sqs.CfnQueue && rename(node) });
+    const destinations = { out: Destination.queue(queue) };
+    new Relaybox(stack, 'Relaybox', { source: 'shop', database: databaseIn(stack), destinations });
+    return flatten(variableOf(stack, 'RELAYBOX_DESTINATIONS'));
+  }
+  const URL = 'https://sqs.eu-west-1.<AWS::URLSuffix>/222222222222';
+  const addPrefix = (queue: sqs.CfnQueue): void => {
+    queue.queueName = `prod-${queue.queueName}`;
+  };
+
+  test('is addressed by its name', () => {
+    expect(settingsFor('orders.fifo')).toBe(`{"out":{"type":"sqs","url":"${URL}/orders.fifo","fifo":true}}`);
+    expect(settingsFor(PhysicalName.GENERATE_IF_NEEDED)).toContain(`${URL}/partner`);
+  });
+
+  test('is addressed by the name that an Aspect or an override gives it', () => {
+    expect(settingsFor('orders', addPrefix)).toContain(`${URL}/prod-orders"`);
+    expect(settingsFor(PhysicalName.GENERATE_IF_NEEDED, addPrefix)).toContain(`${URL}/prod-partner`);
+    expect(settingsFor('orders', (queue) => queue.addPropertyOverride('QueueName', 'b'))).toContain(
+      `${URL}/b"`,
+    );
+  });
+
+  test("is addressed by its stack's output if only the deployment knows its name", () => {
+    const settings = settingsFor('orders', (queue) => queue.addPropertyOverride('QueueName', Aws.STACK_NAME));
+    expect(settings).toContain('Fn::GetStackOutput');
+  });
 });
