@@ -7,7 +7,7 @@ import {
 } from 'aws-cdk-lib';
 import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
 import { describe, expect, test } from 'vitest';
-import { Database, type DatabaseOptions, Engine } from '../../../infra/index.ts';
+import { Database, type DatabaseOptions, Engine, type RelayboxProps } from '../../../infra/index.ts';
 import { type Parts, part, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
 import { databaseIn } from '../../support/infra/findings.ts';
 import { inline as code } from '../../support/infra/inline.ts';
@@ -135,4 +135,37 @@ test("with the database's security group, its port is open only to that group", 
   relayboxIn(parts, { database: importedCluster(parts, [group]) });
   expect(openPorts(parts)).toEqual([443]);
   Annotations.fromStack(parts.stack).hasNoInfo('*', Match.stringLikeRegexp('the database admits'));
+});
+
+describe('without a VPC', () => {
+  const withoutVpc = ({ stack }: Parts, options = {}) => ({ database: databaseIn(stack, options) });
+  const groupsOf = ({ stack }: Parts) => [ec2.SecurityGroup.fromSecurityGroupId(stack, 'Group', 'sg-1')];
+  const proxy = { hostname: 'app.proxy-c1.eu-west-1.rds.amazonaws.com' };
+
+  describe.each<[string, (parts: Parts) => Partial<RelayboxProps>]>([
+    ['an imported proxy', (parts) => ({ database: importedProxy({ ...parts, vpc: undefined as never }) })],
+    ["a proxy's host", (parts) => withoutVpc(parts, proxy)],
+    ['`securityGroups`', (parts) => ({ ...withoutVpc(parts), securityGroups: groupsOf(parts) })],
+    ['`vpcSubnets`', (parts) => ({ ...withoutVpc(parts), vpcSubnets: { subnetGroupName: 'Private' } })],
+  ])('%s', (_, propsOf) => {
+    test('gets a warning, with the caution for a deployed stack', () => {
+      const parts = part();
+      relayboxIn(parts, propsOf(parts));
+      expect(synthProblems(parts)).toMatch(/outside a VPC.*`vpc`.*#other-changes.*relaybox:no-vpc/);
+    });
+
+    test('gets none once `vpc` is passed', () => {
+      const parts = part();
+      relayboxIn(parts, { ...propsOf(parts), vpc: parts.vpc });
+      expect(synthProblems(parts)).not.toMatch(/no-vpc|Error/);
+      const inVpc = { VpcConfig: Match.anyValue() };
+      Template.fromStack(parts.stack).resourcePropertiesCountIs('AWS::Lambda::Function', inVpc, 4);
+    });
+  });
+
+  test('a public database gets no warning, even with its own groups or behind a pooler', () => {
+    const parts = part();
+    relayboxIn(parts, withoutVpc(parts, { securityGroups: groupsOf(parts), proxy: true }));
+    expect(synthProblems(parts)).not.toMatch(/no-vpc|Error/);
+  });
 });
