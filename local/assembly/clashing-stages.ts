@@ -1,6 +1,6 @@
 /** The laptop has one account and one region, so one name cannot run the functions of two stages. */
 import { isDeepStrictEqual } from 'node:util';
-import { type FunctionProperties, providersIn } from './functions.ts';
+import { type FunctionProperties, providersIn, variablesOf } from './functions.ts';
 import { Resolver, type Resource, type Site } from './resolver.ts';
 import { type Stack, type Stage, stagesOf } from './stacks.ts';
 import { howToRunAlone, labelOf } from './stage-advice.ts';
@@ -49,10 +49,6 @@ function replacedBy(later: Lambda, taken: ReadonlyMap<string, Lambda>): Lambda[]
   const earlier = taken.get(later.name);
   if (earlier === undefined || isDeepStrictEqual(variablesOf(earlier), variablesOf(later))) return [];
   return [earlier];
-}
-
-function variablesOf({ properties }: Lambda): object {
-  return properties.Environment?.Variables ?? {};
 }
 
 function clashWarning(stage: Stage, { name, stack }: Lambda): string {

@@ -1,7 +1,7 @@
 /** Finds the databases that an app's functions use on AWS. */
 import { givenPlanHints } from '../../shared/core/variables.ts';
 import type { AppDatabase, Service } from '../database/database.ts';
-import type { FunctionProperties } from './functions.ts';
+import { variablesOf } from './functions.ts';
 import type { Resource } from './resolver.ts';
 
 /** What a function's variables say about its database. */
@@ -40,8 +40,9 @@ function isWorker(client: Client): client is Worker {
   return client.source !== undefined && client.server !== undefined && client.database !== undefined;
 }
 
-function clientOf({ name, stack, properties }: Resource, resources: readonly Resource[]): Client {
-  const env = (properties as Partial<FunctionProperties>).Environment?.Variables ?? {};
+function clientOf(resource: Resource, resources: readonly Resource[]): Client {
+  const { name, stack } = resource;
+  const env = variablesOf(resource);
   // This is not always JSON: a port that only AWS knows has become a bare name.
   const field = (key: string): string | undefined =>
     new RegExp(`"${key}"\\s*:\\s*"?([^",}]*)`).exec(env['RELAYBOX_DATABASE'] ?? '')?.[1];

@@ -1,5 +1,5 @@
 import type { App } from '../app.ts';
-import type { FunctionProperties } from './functions.ts';
+import { variablesOf } from './functions.ts';
 import { Resolver, type Site } from './resolver.ts';
 import type { Stack } from './stacks.ts';
 
@@ -8,8 +8,8 @@ export function secureStringsWarning(stacks: readonly Stack[], site: Site, app: 
   const resources = new Resolver(stacks, site).resources();
   const lines = app.functions.flatMap(({ name, shortName = name }) => {
     const resource = resources.find((each) => each.type === 'AWS::Lambda::Function' && each.name === name);
-    const { Environment }: Partial<FunctionProperties> = resource?.properties ?? {};
-    return Object.entries(Environment?.Variables ?? {})
+    if (resource === undefined) return [];
+    return Object.entries(variablesOf(resource))
       .filter(([, value]) => String(value).includes('{{resolve:ssm-secure:'))
       .map(([variable]) => `  ${shortName}: ${variable}`);
   });

@@ -5,7 +5,7 @@
 import type { App } from '../app.ts';
 import type { AppDatabase } from '../database/database.ts';
 import { localArn, queueAt } from '../stand-ins/sqs.ts';
-import type { FunctionProperties } from './functions.ts';
+import { variablesOf } from './functions.ts';
 import { Resolver, type Resource, type Site } from './resolver.ts';
 import { type Stack, type Stage, stagesOf } from './stacks.ts';
 import { howToRunAlone, labelOf } from './stage-advice.ts';
@@ -60,10 +60,6 @@ function areTogetherOnAws(one: Stage, other: Stage): boolean {
 /** A function without a source may only have been given the nearest database. */
 function worksOn(resource: Resource, { functions }: AppDatabase): boolean {
   return 'RELAYBOX_SOURCE' in variablesOf(resource) && functions.includes(resource.name);
-}
-
-function variablesOf({ properties }: Resource): Readonly<Record<string, string>> {
-  return (properties as Partial<FunctionProperties>).Environment?.Variables ?? {};
 }
 
 function channelsOf(resources: readonly Resource[], { sqsUrl }: Site, app: App): string[] {
