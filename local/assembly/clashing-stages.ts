@@ -15,23 +15,36 @@ interface Runnable {
 
 /** Leaves out each stage whose function would replace an earlier stage's that has other variables. */
 export function withoutClashingStages(stacks: readonly Stack[], site: Site): Runnable {
-  const stages = [...new Set(stacks.map(({ unit }) => unit))];
   if (stagesOf(stacks).length < 2) return { stacks, warnings: [] };
   const functions = functionsThatRun(new Resolver(stacks, site).resources());
+  const services = functions
+    .filter((each) => 'RELAYBOX_SOURCE' in variablesOf(each))
+    .map(({ stack }) => stack);
   const taken = new Map<string, Lambda>();
   const leftOut = new Set<Stage>();
   const warnings: string[] = [];
-  for (const stage of stages) {
-    const own = functions.filter(({ stack }) => stack.unit === stage);
-    const [replaced] = own.flatMap((each) => replacedBy(each, taken));
-    if (replaced === undefined) {
+  for (const unit of new Set(stacks.map((stack) => stack.unit))) {
+    const own = functions.filter(({ stack }) => stack.unit === unit);
+    const replaced = own.flatMap((each) => replacedBy(each, taken));
+    const clash = replaced.find(({ stack }) => takesPrecedence(stack, unit, services));
+    if (clash === undefined) {
       for (const each of own) taken.set(each.name, each);
     } else {
-      leftOut.add(stage);
-      warnings.push(clashWarning(stage, replaced));
+      leftOut.add(unit);
+      warnings.push(clashWarning(unit, clash));
     }
   }
   return { stacks: stacks.filter(({ unit }) => !leftOut.has(unit)), warnings };
+}
+
+/**
+ * An earlier stack takes precedence, except over the first service. That yields only to a stack whose stage has a
+ * service of its own, as Dev's API does if Dev's workers are defined last. A small stack for us-east-1 has none.
+ */
+function takesPrecedence(earlier: Stack, later: Stage, services: readonly Stack[]): boolean {
+  const isFirstService = later === services[0]?.unit;
+  if (!isFirstService) return true;
+  return services.some(({ stage, unit }) => stage === earlier.stage && unit !== later);
 }
 
 function functionsThatRun(resources: readonly Resource[]): Lambda[] {

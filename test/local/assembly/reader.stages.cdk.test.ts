@@ -277,6 +277,67 @@ describe("a stage whose function has the name of an earlier stage's", () => {
   });
 });
 
+describe('the first service', () => {
+  const helper = (stack: Stack) => inline(stack, 'Chat', { CHAT: stack.node.path }, 'alarms-to-chat');
+
+  function withService(stack: Stack): Stack {
+    service(stack, () => ({}));
+    return stack;
+  }
+
+  function edgeAndShop(scope: Construct, account = DEV.account): void {
+    helper(new Stack(scope, 'Edge', { env: { account, region: 'us-east-1' } }));
+    helper(withService(new Stack(scope, 'Shop', { env: { ...DEV, account } })));
+  }
+
+  test.each<[string, (app: App) => Construct]>([
+    ['in a stage', (app) => new Stage(app, 'Prod')],
+    ['in the app itself', (app) => app],
+  ])('runs beside an earlier edge stack with a function of the same name, %s', (_, scopeIn) => {
+    const { warnings, functions } = start((app) => edgeAndShop(scopeIn(app)));
+    expect(functions.filter(({ role }) => role === 'maintain')).toHaveLength(1);
+    expect(functions.findLast(({ name }) => name === 'alarms-to-chat')?.env['CHAT']).toMatch(/Shop$/);
+    expect(warnings).toEqual([]);
+  });
+
+  test('runs beside an earlier stack without a service if neither has an env', () => {
+    const { functions } = start((app) => {
+      helper(new Stack(app, 'Edge'));
+      helper(withService(new Stack(app, 'Shop')));
+      new Stack(app, 'Audit', { env: PROD });
+    });
+    expect(functions.filter(({ role }) => role === 'maintain')).toHaveLength(1);
+  });
+
+  test("runs with its edge stack, and a later stage's copies of both do not", () => {
+    const { variables } = stages((stage) => edgeAndShop(stage, stage.account));
+    expect(variables('CHAT')).toEqual(['Dev/Edge', 'Dev/Shop']);
+  });
+
+  test('keeps the variables of its second stack, also if a later stage has another source', () => {
+    const { variables } = stages((stage, source) => {
+      service(new Stack(stage, 'Shop'), () => ({ source }));
+      helper(new Stack(stage, 'Edge', { env: { region: 'us-east-1' } }));
+    });
+    expect(variables('CHAT')).toEqual(['Dev/Edge']);
+  });
+
+  test.each([[['DevApi', 'DevWorkers', 'Prod']], [['DevApi', 'Prod', 'DevWorkers']]])(
+    'is that of the first stage, if the stacks are %j',
+    (ids) => {
+      const { warnings, variables } = start((app) => {
+        for (const id of ids) {
+          const stack = new Stack(app, id, { env: id === 'Prod' ? PROD : DEV });
+          if (id !== 'DevWorkers') helper(stack);
+          if (id !== 'DevApi') withService(stack);
+        }
+      });
+      expect(variables('CHAT')).toEqual(['DevApi']);
+      expect(warnings).toEqual([expect.stringMatching(/^WARNING: Prod .*does not run/)]);
+    },
+  );
+});
+
 describe('a stack imports', () => {
   const exportFrom = (scope: Construct, value: string) =>
     new CfnOutput(new Stack(scope, 'Platform'), 'Name', { value, exportName: 'name' });
