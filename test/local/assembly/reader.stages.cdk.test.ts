@@ -387,6 +387,23 @@ describe('a stack imports', () => {
     expect(variables('NAME')).toEqual(['central']);
   });
 
+  test("a stack's output from the account of the role that it names", () => {
+    const { variables } = start((app) => {
+      for (const [value, env] of Object.entries({
+        Own: DEV,
+        Us: { ...PROD, region: US.region },
+        Partner: PROD,
+      }))
+        new CfnOutput(new Stack(app, value, { stackName: 'platform', env }), 'Name', { value });
+      const role = `arn:aws:iam::${PROD.account}:role/outputs`;
+      inline(new Stack(app, 'Shop', { env: DEV }), 'Api', {
+        NAMED: Fn.getStackOutput('platform', 'Name', PROD.region, role),
+        OWN_REGION: Fn.getStackOutput('platform', 'Name', undefined, role),
+      });
+    });
+    expect([variables('NAMED'), variables('OWN_REGION')]).toEqual([['Partner'], ['Partner']]);
+  });
+
   test("a stack's output from its own stage, also in another region", () => {
     const { variables } = stages((stage, value) => {
       const platform = new Stack(stage, 'Platform', { stackName: 'platform', env: { region: 'us-east-2' } });
