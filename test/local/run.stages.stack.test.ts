@@ -42,3 +42,38 @@ test("--app with a stage's folder runs that stage alone, after a save and after 
   run.child.kill('SIGINT');
   await run.ended;
 });
+
+test.each([[[]], [['--no-watch']]])(
+  '--app says that it misses an earlier edit, keeps the last synth, and its advice runs the edit, with %j',
+  async (flags) => {
+    const cwd = projectFolder({ 'cdk.json': '{}', 'app.mjs': appWith('synthesised') });
+    const env = { ...process.env, CDK_OUTDIR: join(cwd, 'out') };
+    const synth = () => execFileSync(process.execPath, ['app.mjs'], { cwd, env });
+    synth();
+    writeFileSync(join(cwd, 'app.mjs'), appWith('edited'));
+    async function start() {
+      const options = ['--app', 'out/assembly-Dev', '--synth', `"${process.execPath}" app.mjs`, ...flags];
+      const run = local([...options, '--port', '0', '--json'], cwd);
+      const { http } = JSON.parse((await run.says(/^\{"http".*\}$/m))[0]);
+      const version = async () => (await fetch(`${http}/invoke/DevApi`, { method: 'POST' })).json();
+      async function stop(): Promise<void> {
+        run.child.kill('SIGINT');
+        await run.ended;
+      }
+      return { output: run.output, version, stop };
+    }
+
+    let run = await start();
+    expect(run.output.text).toMatch(/starts from the last synth.*repeat the synth that wrote out,/);
+    expect(run.output.text).not.toContain('Running:');
+    expect(await run.version()).toBe('synthesised');
+
+    synth();
+    if (run.output.text.includes('Then start again.')) {
+      await run.stop();
+      run = await start();
+    }
+    await until(run.version, (version) => version === 'edited');
+    await run.stop();
+  },
+);
