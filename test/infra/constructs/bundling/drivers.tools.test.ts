@@ -52,6 +52,14 @@ const driver = (name: string): Files => ({
   [`packages/db/node_modules/${name}/index.js`]: `module.exports = 'bundled ${name}';`,
 });
 
+/** A package that exports what it imports. The function's own files cannot resolve its `drivers`. */
+function installed(name: string, imported: string, drivers: readonly string[]): Files {
+  const files = { [`node_modules/${name}/index.js`]: `module.exports = require('${imported}');` };
+  for (const each of drivers)
+    files[`node_modules/${name}/node_modules/${each}/index.js`] = `module.exports = 'bundled ${each}';`;
+  return files;
+}
+
 /** A handler that says what each module gives it. */
 const loads = (...names: string[]): Files => ({
   'packages/db/index.js': `const loaders = [${names.map((name) => `() => require('${name}')`)}];
@@ -118,5 +126,39 @@ describe.each([
   test('leaves out a driver that externalModules names', async () => {
     const entry = workspace({ ...driver('mysql'), ...loads('mysql') });
     expect(await answer(entry, { externalModules: ['mysql'] })).toEqual(['left out']);
+  });
+
+  test.each(['@acme/db', '@acme/knex'])('has a driver that the installed package %s brings', async (name) => {
+    const entry = workspace({ ...installed(name, 'mysql2', ['mysql2']), ...loads(name) });
+    expect(await answer(entry)).toEqual(['bundled mysql2']);
+  });
+
+  test('leaves out a native driver that an installed package brings', async () => {
+    const entry = workspace({
+      ...installed('@acme/db', 'better-sqlite3', ['better-sqlite3']),
+      'node_modules/@acme/db/node_modules/better-sqlite3/binding.gyp': '{}',
+      ...loads('@acme/db'),
+    });
+    expect(await answer(entry)).toEqual(['left out']);
+  });
+
+  test.each(['knex', 'typeorm'])('leaves out a driver that only %s can find', async (orm) => {
+    const entry = workspace({ ...installed(orm, 'tedious', ['tedious']), ...loads(orm) });
+    expect(await answer(entry)).toEqual(['left out']);
+  });
+
+  test('has the driver of a package that TypeORM names only if the function imports that package too', async () => {
+    const packages = { ...installed('typeorm', 'mssql', []), ...installed('mssql', 'tedious', ['tedious']) };
+    expect(await answer(workspace({ ...packages, ...loads('typeorm') }))).toEqual(['left out']);
+    expect(await answer(workspace({ ...packages, ...loads('mssql') }))).toEqual(['bundled tedious']);
+  });
+
+  test('leaves out a driver that an installed package can find, but only Knex imports', async () => {
+    const entry = workspace({
+      ...installed('@acme/db', 'mysql2', ['mysql2', 'tedious']),
+      ...installed('knex', 'tedious', []),
+      ...loads('@acme/db', 'knex'),
+    });
+    expect(await answer(entry)).toEqual(['bundled mysql2', 'left out']);
   });
 });
