@@ -8,6 +8,7 @@ import * as outages from './scenario/outages.ts';
 import * as serverless from './serverless/scenario.ts';
 import * as shipping from './shipping/scenario.ts';
 import { must, type Step } from './steps.ts';
+import * as threeStacks from './three-stacks/scenario.ts';
 import type { Trial } from './trial.ts';
 
 const NEEDS_DATABASE = { aws: 'it needs a route to the database' };
@@ -98,6 +99,10 @@ export function scenario(trial: Trial): Step[] {
     step('deploy a Serverless service and the stack beside it', () => serverless.deploy(trial), SECOND_STACK),
     step("cfn-lint accepts that service's template", () => serverless.checkTemplate(trial), SECOND_STACK),
     step('its order gets one invoice from two deliveries', () => serverless.invoiceOnce(trial), SECOND_STACK),
+
+    step('deploy a network, a database and a service stack', () => threeStacks.deploy(trial), SECOND_STACK),
+    step('both security groups have their rule', () => threeStacks.checkRules(trial), SECOND_STACK),
+    step("a message passes through that service's queue", () => threeStacks.carry(trial), SECOND_STACK),
   ];
 }
 
