@@ -140,7 +140,8 @@ const seesEveryCommit = "current_setting('transaction_isolation') NOT IN ('repea
 
 /**
  * CTEs that point each key `f` in `from` at its head, or delete the key if it has none. They end the lease with the given
- * `token`. The last CTE, `kept`, returns `head_type` and `due`.
+ * `token`. The last CTE, `kept`, returns `head_type` and `due`. A head that waits counts as due if the key had another
+ * type before: its worker could not see its time until now, and must ask for a wake.
  *
  * At a raised isolation level, a handler sees the messages that it adds, but not those that arrive meanwhile. So a head
  * that was created during its transaction may not be the real one. The key then points at `ended`, the sequence of a
@@ -167,7 +168,8 @@ export function advanceKeys(
     lock_token = CASE WHEN k.lock_token = h.token THEN NULL ELSE k.lock_token END,
     locked_until_utc = CASE WHEN k.lock_token = h.token THEN '-infinity' ELSE k.locked_until_utc END
   FROM heads AS h WHERE ${match} AND NOT h.empty
-  RETURNING k.head_type, NOT k.blocked AND (k.next_attempt_at_utc IS NULL OR k.next_attempt_at_utc <= clock_timestamp()) AS due
+  RETURNING k.head_type, NOT k.blocked AND (k.next_attempt_at_utc IS NULL OR k.next_attempt_at_utc <= clock_timestamp()
+    OR k.head_type <> (SELECT was.head_type FROM ${names.keys} AS was WHERE ${sameKey('was', 'k')} LIMIT 1)) AS due
 )`;
 }
 

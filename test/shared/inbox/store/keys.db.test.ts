@@ -149,6 +149,20 @@ describe('never two of a key at once', () => {
     expect(await take()).toBeUndefined();
   });
 
+  test("a follower's retry is named when the requeued head of another type ends, although it waits", async () => {
+    const head = inboxRow({ partitionKey: 'k' });
+    await store.ingest([head, inboxRow({ partitionKey: 'k', messageType: 'order.cancelled' })]);
+    await fail(await one(), undefined, 'skip');
+    const follower = await one(cancelled);
+    await requeue(head.externalMessageId);
+    await fail(follower, 600);
+    const lane = { consumer: '', messageType: 'order.cancelled' };
+    // Its worker cannot see the retry's time yet, so it must be woken to ask again.
+    expect(await store.secondsToNextDue(lane)).toBeUndefined();
+    expect(await succeed(await one())).toEqual(['order.cancelled']);
+    expect(await store.secondsToNextDue(lane)).toBeGreaterThan(0);
+  });
+
   test('an earlier row of another type commits late while a later one runs', async () => {
     const early = inboxRow({ partitionKey: 'k', messageType: 'order.cancelled' });
     await store.ingest([early]);
