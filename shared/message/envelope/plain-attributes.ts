@@ -52,7 +52,8 @@ export function fromPlainAttributes(attributes: Headers, body: string): Candidat
     throw new Rejected(`its ${METADATA_ATTRIBUTE} attribute is not a JSON object with a list of attributes`);
   const hidden = fromMetadata(METADATA_ATTRIBUTE, metadata, () => text);
   const visible = VISIBLE.map((fact) => [fact, attributes[names[fact]] ?? hidden[fact]]);
-  const own = Object.entries(attributes).filter(([name]) => listed.includes(name));
+  const ownNames = new Set(listed);
+  const own = Object.entries(attributes).filter(([name]) => ownNames.has(name));
   const headers = { ...Object.fromEntries(own), ...hidden.headers };
   return { ...hidden, ...Object.fromEntries(visible), payload: body, headers };
 }
