@@ -119,11 +119,15 @@ function* membersOf(root: Member): Generator<Member> {
 }
 
 /** A path such as `payload.lines[3].total`. A long one loses its start. */
-export function pathOf(member: Member, root = 'payload'): string {
+export function pathOf(member: Member, root = 'payload', shown = shortKey): string {
   let path = '';
   for (let at = member; at.parent?.parent; at = at.parent) {
     if (path.length > 200) return `…${path}`;
-    path = (Array.isArray(at.parent.value) ? `[${at.key}]` : `.${at.key.slice(0, 60).toWellFormed()}`) + path;
+    path = (Array.isArray(at.parent.value) ? `[${at.key}]` : `.${shown(at.key)}`) + path;
   }
   return root + path;
+}
+
+function shortKey(key: string): string {
+  return key.slice(0, 60).toWellFormed();
 }

@@ -1,6 +1,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import * as v from 'valibot';
 import { MessageRefused } from '../core/errors.ts';
+import { fieldName } from '../core/field-name.ts';
 import { callable, fields, optional, text } from '../core/input.ts';
 import { warnOnce } from '../core/warn.ts';
 import { type Catalogue, definitionOf } from './catalogue.ts';
@@ -59,17 +60,21 @@ export async function checkStoredForm(
     issues = [{ message: '' }];
   }
   if (!issues) return;
-  const fields = issuePaths(issues).map((path) => `payload${path}`);
+  const fields = issuePaths(issues, fieldName).map((path) => `payload${path}`);
   warnOnce(
     `A handler with the schema for ${messageType} will reject this message, because JSON changes ${fields.join(', ')}. Make the schema accept the JSON form, for example with z.iso.datetime() in place of z.date().`,
+    { topic: `stored form of ${messageType}` },
   );
 }
 
 /** Up to ten paths such as `.lines[0].total`. The issues' own messages are left out, because they may quote the payload. */
-export function issuePaths(issues: readonly StandardSchemaV1.Issue[]): string[] {
+export function issuePaths(
+  issues: readonly StandardSchemaV1.Issue[],
+  shown = (key: string): string => key,
+): string[] {
   const paths = issues.map(({ path = [] }) =>
     Array.from(path, (step) => (typeof step === 'object' ? step.key : step))
-      .map((key) => (typeof key === 'number' ? `[${key}]` : `.${String(key)}`))
+      .map((key) => (typeof key === 'number' ? `[${key}]` : `.${shown(String(key))}`))
       .join('')
       .slice(0, 200),
   );

@@ -1,12 +1,12 @@
 /** Warnings about a time in the wrong unit. Such a time can also be meant, so none is refused. */
-import { warnOnce } from '../core/warn.ts';
+import { warnInHandler } from './warn-in-handler.ts';
 
 const HOUR_MS = 3_600_000;
 
 /** Every third multiple of an hour's milliseconds is also whole days in seconds, but an unusual number: 125, 250 and so on. */
 export function warnOfDelayInMs(delaySeconds: number): void {
   if (delaySeconds === 0 || delaySeconds % HOUR_MS !== 0) return;
-  warnOnce(
+  warnInHandler(
     'delaySeconds looks like hours or days in milliseconds, so the message would wait 1,000 times too long. Pass seconds. If you mean this delay, use sendAt to avoid this warning.',
   );
 }
@@ -14,7 +14,7 @@ export function warnOfDelayInMs(delaySeconds: number): void {
 /** Read as seconds, this range is the years 2001 to 2286. It leaves out `new Date(0)`, which is a way to say "now". */
 export function warnOfDateFromSeconds(sendAt: Date): void {
   if (sendAt.getTime() < 1e9 || sendAt.getTime() >= 1e10) return;
-  warnOnce(
+  warnInHandler(
     'sendAt is in 1970, so the message is sent at once. For a Unix time in seconds, use new Date(seconds * 1000).',
   );
 }

@@ -1,5 +1,5 @@
 /** What this process last added under its ids. The outbox cannot say, because a producer's login may not read its rows. */
-import { warnOfData } from '../core/warn-of-data.ts';
+import { warnOnce } from '../core/warn.ts';
 import type { OutboxRow } from '../message/message.ts';
 
 /** Tells one outbox table from the others of this process. Undefined in the application's own transaction, which may be in any database. */
@@ -37,9 +37,9 @@ export function warnIfIdWasReused(skipped: OutboxRow, place: Place): void {
   if (!latest) return;
   const kind = kindOf(skipped);
   if (uses.some((use) => use.kind === kind)) return;
-  warnOfData(
-    'reused id',
+  warnOnce(
     `outbox.add skipped ${kind}, because this process has added ${latest.kind} with the same id. The skipped message is never sent. Give each message its own id, as with messageId(orderId, messageType, destination). If only the first one must be sent, ignore this warning.`,
+    { code: 'RELAYBOX_REUSED_ID', topic: 'reused id' },
   );
 }
 

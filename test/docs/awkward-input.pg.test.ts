@@ -80,7 +80,10 @@ describe('the webhook', () => {
     const handle = vi.fn();
     await box.runUntilIdle({ handlers: [inboxHandler({ messageType: 'raw' }, handle)] });
     expect(handle.mock.calls[0]?.[0].payload).toBe(payload);
-    expect(warnOnce).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('a string that contains JSON'));
+    expect(warnOnce).toHaveBeenCalledExactlyOnceWith(
+      expect.stringContaining('a string that contains JSON'),
+      expect.objectContaining({ code: 'RELAYBOX_JSON_STRING' }),
+    );
     vi.mocked(warnOnce).mockClear();
   });
 });

@@ -1,7 +1,7 @@
 import { types } from 'node:util';
 import { isError } from '../../core/error-text.ts';
 import { WrongReturn } from '../../core/errors.ts';
-import { warnOnce } from '../../core/warn.ts';
+import { warnInHandler } from '../../message/warn-in-handler.ts';
 import {
   type Fields,
   failureShape,
@@ -27,11 +27,12 @@ export type ThrowsFailures<Returned> = 0 extends 1 & Awaited<Returned>
  * be marked Processed. A value that only looks like a failure may be business data, so it gets a warning. So does
  * work that was never started.
  */
-export function refuseWrongReturn(returned: unknown): void {
+export function refuseWrongReturn(returned: unknown, messageType: string | undefined): void {
   const unstarted = unstartedShape(returned);
   if (unstarted !== undefined)
-    warnOnce(
+    warnInHandler(
       `A handler returned ${unstarted}, which Relaybox does not run, and its message counts as handled. Run it in the handler, and await its result. If it has already run, return nothing.`,
+      { messageType },
     );
   if (typeof returned !== 'object' || returned === null) return;
   if (isError(returned)) {
@@ -59,8 +60,9 @@ export function refuseWrongReturn(returned: unknown): void {
   const advice = shape.endsWith(UNAWAITED)
     ? 'Await each one, as with Promise.all, or its work may never run.'
     : 'To report a failure, throw an error. Otherwise return nothing.';
-  warnOnce(
+  warnInHandler(
     `A handler returned ${shape}, and its message counts as handled: Relaybox ignores return values. ${advice}`,
+    { messageType },
   );
 }
 

@@ -255,6 +255,7 @@ class RecordConsumer<Payload, Tx> {
       signal,
       drainMs,
       keepQueryValues,
+      messageType: read.messageType,
       limitMs: this.#remainingMs(),
       fullTime: isFullTime(this.#remainingMs(), this.#fullMs),
     };
@@ -268,7 +269,8 @@ class RecordConsumer<Payload, Tx> {
         return undo(transaction, 'Duplicates');
       const message = await readMessage<Payload>(toUnread(record, read, source), this.#options);
       const logger = messageLogger(this.#reader.telemetry.logger, message);
-      const context = { headers: read.headers, correlationId: message.correlationId };
+      const { correlationId, messageType } = message;
+      const context = { headers: read.headers, correlationId, messageType };
       const shareMs = shareOfThread(this.#slots.size, this.#fullMs);
       await callHandler(context, { ...tools, transaction, logger }, shareMs, (call) =>
         handler(message, call),

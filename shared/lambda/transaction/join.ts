@@ -3,7 +3,7 @@
  * task in another's context. The folder `join/` keeps that from losing writes, as far as anything can.
  */
 import { TransactionError } from '../../core/errors.ts';
-import { warnOnce } from '../../core/warn.ts';
+import { warnInHandler } from '../../message/warn-in-handler.ts';
 import { JoinedCalls } from './join/joined-calls.ts';
 import type { Joinable } from './joinable.ts';
 import { type Call, inside } from './surrounding.ts';
@@ -24,7 +24,7 @@ export function join<Tx>(
   around: readonly Call<Tx>[],
   work: (transaction: Joinable<Tx>) => unknown,
 ): Promise<unknown> | undefined {
-  warnOnce(DEPRECATED);
+  warnInHandler(DEPRECATED);
   const parent = around.find(({ state }) => state !== 'returned');
   if (!parent) {
     around[0]?.transaction.origin.oneAtATime?.noteStrayJoin();

@@ -1,9 +1,9 @@
 import { errorText } from '../../core/error-text.ts';
 import { Rejected } from '../../core/errors.ts';
+import { fieldName } from '../../core/field-name.ts';
 import { nearMiss } from '../../core/names.ts';
 import { withoutBom } from '../../core/outside-text.ts';
 import { warnOnce } from '../../core/warn.ts';
-import { fieldName, warnOfData } from '../../core/warn-of-data.ts';
 import { warnOfMissingPart } from '../id.ts';
 import { contentBytes, sizes } from '../limits.ts';
 import type { Headers } from '../message.ts';
@@ -153,6 +153,6 @@ function checkNames(mapped: object): void {
     if (meant && REQUIRED.includes(meant)) throw unknownName(name, name, FIELDS);
     const advice = meant ? `Did you mean ${meant}?` : `Known names: ${FIELDS.join(', ')}`;
     const ignored = `is not a field of a mapped message, so it is ignored. ${advice}`;
-    warnOfData(ignored, `${JSON.stringify(meant ? name : fieldName(name))} ${ignored}`);
+    warnOnce(`${JSON.stringify(meant ? name : fieldName(name))} ${ignored}`, { topic: ignored });
   }
 }

@@ -4,8 +4,9 @@
  * more than ten.
  */
 import { MessageRefused, Rejected } from '../../core/errors.ts';
+import { fieldName } from '../../core/field-name.ts';
 import { storable } from '../../core/text.ts';
-import { fieldName, warnOfData } from '../../core/warn-of-data.ts';
+import { warnOnce } from '../../core/warn.ts';
 import type { Headers } from '../message.ts';
 import { type Attributes, acceptsName, acceptsValue, type Broker, passesFilters } from './attributes.ts';
 import { parseObject } from './json.ts';
@@ -94,6 +95,6 @@ function warnOfFilteredOut(headers: Headers): void {
   const problem =
     'has a quote, a backslash, a tab or a line break, so an SNS subscription that filters on attributes does not get the message. Encode the value, or move it into the payload.';
   for (const [name, value] of Object.entries(headers)) {
-    if (!passesFilters(value)) warnOfData(problem, `The header ${fieldName(name)} ${problem}`);
+    if (!passesFilters(value)) warnOnce(`The header ${fieldName(name)} ${problem}`, { topic: problem });
   }
 }

@@ -4,7 +4,7 @@ import { messageId, warnOfMissingPart } from '../../../shared/message/id.ts';
 
 vi.mock('../../../shared/core/warn.ts');
 beforeEach(() => void vi.mocked(warnOnce).mockClear());
-const warnings = () => vi.mocked(warnOnce).mock.calls.flat();
+const warnings = () => vi.mocked(warnOnce).mock.calls.map(([text]) => text);
 
 it.each<[unknown, string]>([
   [undefined, 'undefined'],
@@ -62,5 +62,6 @@ it.each([
     const message = { source: 's', id: read(digits), messageType: 't', payload: 1 };
     toInboxRow(message, { headers: {}, correlationId: undefined }, '');
   }
-  expect(vi.mocked(warnOnce).mock.calls).toEqual(Array(count).fill([expect.stringContaining('parseJson')]));
+  const texts = vi.mocked(warnOnce).mock.calls.map(([text]) => text);
+  expect(texts).toEqual(Array(count).fill(expect.stringContaining('parseJson')));
 });

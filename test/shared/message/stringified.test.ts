@@ -8,7 +8,7 @@ import { testTools } from '../../../shared/testing/tools.ts';
 
 vi.mock('../../../shared/core/warn.ts');
 beforeEach(() => void vi.mocked(warnOnce).mockClear());
-const warnings = () => vi.mocked(warnOnce).mock.calls.flat();
+const warnings = () => vi.mocked(warnOnce).mock.calls.map(([text]) => text);
 
 const text = JSON.stringify({ card: 'secret' });
 const schema = z.object({ card: z.string() });

@@ -23,7 +23,7 @@ import { until } from '../../../support/until.ts';
 
 // The real one speaks once per process, which would hide a wrong warning from every later test.
 vi.mock('../../../../shared/core/warn.ts');
-const said = () => vi.mocked(warnOnce).mock.calls.flat();
+const said = () => vi.mocked(warnOnce).mock.calls.map(([text]) => text);
 const warnings = () => said().filter((text) => !text.includes('is deprecated'));
 
 Object.assign(process.env, { POWERTOOLS_LOG_LEVEL: 'SILENT', POWERTOOLS_METRICS_DISABLED: 'true' });
