@@ -6,7 +6,7 @@
  * @param take gives the value to send for a plain object. By default, that is the object itself
  */
 export function takeValues(values: readonly unknown[], take = (value: object): unknown => value): unknown[] {
-  return Array.from(values, (value) => {
+  return Array.from(values).map((value) => {
     if (typeof value !== 'object' || value === null) return value;
     if (Array.isArray(value)) return takeValues(value, take);
     if (ArrayBuffer.isView(value))

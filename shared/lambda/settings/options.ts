@@ -58,12 +58,25 @@ export function checkOptions<Options>(
   rules: v.ObjectEntries,
   required: readonly string[] = [],
 ): Options {
+  return optionsCheck(of, rules, required)(options);
+}
+
+/** `checkOptions` for options that come with every call. Its schema is built only once. */
+export function optionsCheck(
+  of: string,
+  rules: v.ObjectEntries,
+  required: readonly string[] = [],
+): <Options>(options: Options) => Options {
   const entries = Object.entries(rules).map(([name, rule]) => [
     name,
     required.includes(name) ? rule : v.optional(rule),
   ]);
   const known = { ...Object.fromEntries(entries), settings: v.optional(v.unknown()) };
-  const kept = withoutStrays(of, options, Object.keys(known));
-  readInput(`options for ${of}`, fields(known), kept);
-  return kept;
+  const names = Object.keys(known);
+  const schema = fields(known);
+  return (options) => {
+    const kept = withoutStrays(of, options, names);
+    readInput(`options for ${of}`, schema, kept);
+    return kept;
+  };
 }

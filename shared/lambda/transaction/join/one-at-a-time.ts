@@ -43,7 +43,8 @@ export class OneAtATime implements Gate {
   #single = false;
   #attempts = 0;
   readonly #waiting = new Set<() => void>();
-  readonly #running = new Map<Scope, Attempt>();
+  /** Not a `Map`, whose outgrown tables would keep ended attempts until a full collection. */
+  #running: readonly (readonly [Scope, Attempt])[] = [];
   /** Why each of these must roll back. */
   readonly #undone = new WeakMap<Scope, string>();
   readonly #refusals = new WeakSet<object>();
@@ -67,10 +68,10 @@ export class OneAtATime implements Gate {
   /** Calls the handler's code. It throws if the transaction was undone meanwhile. */
   async call<Result>(scope: Scope, attempt: Attempt, code: () => Result): Promise<Result> {
     const began = performance.now();
-    this.#running.set(scope, attempt);
+    this.#running = [...this.#running, [scope, attempt]];
     try {
       // This attempt passed the gate before the first join, and has only now got its connection.
-      if (this.#single && this.#running.size > 1) this.#undone.set(scope, CROWDED);
+      if (this.#single && this.#running.length > 1) this.#undone.set(scope, CROWDED);
       this.#refuseUndone(scope);
       const result = await code();
       this.#refuseUndone(scope);
@@ -82,7 +83,7 @@ export class OneAtATime implements Gate {
       if (reason !== undefined) attempt.interrupt(reason);
       throw error;
     } finally {
-      this.#running.delete(scope);
+      this.#running = this.#running.filter(([other]) => other !== scope);
     }
   }
 
@@ -91,9 +92,9 @@ export class OneAtATime implements Gate {
     this.#single = true;
     // The join may come from any of them. One alone is not undone: the only other writes that it can hold are those of
     // attempts that will not run again.
-    const repeatable = [...this.#running].filter(([, attempt]) => attempt.repeatable);
+    const repeatable = this.#running.filter(([, attempt]) => attempt.repeatable);
     if (repeatable.length > 1) for (const [each] of repeatable) this.#undone.set(each, CROWDED);
-    if (this.#running.has(scope)) return;
+    if (this.#isRunning(scope)) return;
     const refusal = new TransactionError(this.#undone.get(scope) ?? TOO_LATE);
     this.#refusals.add(refusal);
     this.#lastRefusalAt = performance.now();
@@ -105,7 +106,11 @@ export class OneAtATime implements Gate {
    * But it may be a running call's task, and a busy limiter would keep that context for all later ones.
    */
   noteStrayJoin(): void {
-    if (this.#running.size > 0) this.#single = true;
+    if (this.#running.length > 0) this.#single = true;
+  }
+
+  #isRunning(scope: Scope): boolean {
+    return this.#running.some(([other]) => other === scope);
   }
 
   #refuseUndone(scope: Scope): void {
@@ -118,13 +123,13 @@ export class OneAtATime implements Gate {
    * again for free. Its own other tasks would do the same to the next attempt, so first wait until the refusals stop.
    */
   async #recover(scope: Scope, tookMs: number): Promise<void> {
-    if (this.#undone.has(scope) || !this.#running.has(scope) || this.#freeRuns === MAX_FREE_RUNS) return;
+    if (this.#undone.has(scope) || !this.#isRunning(scope) || this.#freeRuns === MAX_FREE_RUNS) return;
     this.#freeRuns++;
     this.#undone.set(scope, FOREIGN);
     // It has waited for at least one task, so that is a measure of the time between two refusals.
     const quietMs = Math.min(2 * tookMs, MAX_QUIET_MS);
     const leftMs = (): number => this.#lastRefusalAt + quietMs - performance.now();
-    while (leftMs() > 0 && this.#running.has(scope))
+    while (leftMs() > 0 && this.#isRunning(scope))
       await sleep(Math.ceil(leftMs()), undefined, { ref: false });
   }
 
@@ -152,7 +157,7 @@ export class OneAtATime implements Gate {
   #leave(): void {
     if (--this.#attempts > 0) return;
     // Code that is still running was cut off. It may never end, so nothing waits for it.
-    if (this.#running.size > 0) this.#running.clear();
+    this.#running = [];
     const [next] = this.#waiting;
     if (!next) return;
     this.#waiting.delete(next);
