@@ -9,9 +9,9 @@ export type EsbuildInputs = Readonly<
  * These import the driver of every database. Under pnpm, they can resolve each one that any package of the workspace
  * installs. A zip file of Yarn's Plug'n'Play has a `node_modules` inside, so its paths match too.
  */
-const IMPORTS_EVERY_DRIVER = /(^|[\\/])node_modules[\\/](knex|typeorm)[\\/]/;
+const IMPORTS_EVERY_DRIVER = /(^|[\\/])node_modules[\\/](knex|typeorm|@mikro-orm[\\/]knex)[\\/]/;
 
-/** The files that import an external package. It skips Knex, TypeORM and the files that only they lead to. */
+/** The files that import an external package. It skips those packages, and the files that only they lead to. */
 export function importersOf(name: string, entryPoint: string, inputs: EsbuildInputs): string[] {
   const importers = new Set<string>();
   // The loop also visits the files that it adds.

@@ -133,6 +133,15 @@ describe.each([
     expect(await answer(entry)).toEqual(['bundled mysql2']);
   });
 
+  test("does not give Knex another package's own driver, in place of a layer's", async () => {
+    const entry = workspace({
+      ...installed('@acme/db', 'mysql2', ['mysql2']),
+      ...installed('knex', 'mysql2', []),
+      ...loads('@acme/db', 'knex'),
+    });
+    expect(await answer(entry)).toEqual([expect.any(String), 'left out']);
+  });
+
   test('leaves out a native driver that an installed package brings', async () => {
     const entry = workspace({
       ...installed('@acme/db', 'better-sqlite3', ['better-sqlite3']),

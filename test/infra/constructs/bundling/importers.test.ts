@@ -11,6 +11,7 @@ function importers(file: string): string[] {
 
 test.each([
   'node_modules/knex/lib/index.js',
+  'node_modules/@mikro-orm/knex/index.js',
   '../node_modules/.pnpm/typeorm@1.1.4/node_modules/typeorm/index.js',
   '..\\node_modules\\knex\\lib\\index.js',
   '../.yarn/cache/knex-npm-3.1.0-1a2b3c.zip/node_modules/knex/lib/index.js',
