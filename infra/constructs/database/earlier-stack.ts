@@ -26,10 +26,9 @@ export function clientComesFirst({ client, group, server }: Rule): boolean {
   if (clientsStack === undefined) return false;
   const holds = (construct: IConstruct): boolean => stacksAround(construct).includes(clientsStack);
 
+  if (holds(group)) return server !== undefined && isAttached(group, server);
   const vpc = vpcOf(group);
-  const holdsVpc = vpc !== undefined && holds(vpc);
-  const holdsServersGroup = server !== undefined && holds(group) && isAttached(group, server);
-  return holdsVpc || holdsServersGroup;
+  return vpc !== undefined && holds(vpc);
 }
 
 /** Adds the inbound rule, and the outbound one if the client needs it, in the database's stack. */

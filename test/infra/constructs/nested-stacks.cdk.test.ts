@@ -1,9 +1,11 @@
 import {
+  CfnCondition,
   Duration,
   aws_ec2 as ec2,
+  Fn,
   aws_lambda as lambda,
   NestedStack,
-  type Stack,
+  Stack,
   aws_secretsmanager as secrets,
   aws_sqs as sqs,
 } from 'aws-cdk-lib';
@@ -62,6 +64,15 @@ describe('with a nested Relaybox whose wake queue is outside its stack', () => {
     const relaybox = relayboxBelow(stack, stack);
     for (const each of [stack, new NestedStack(stack, 'Beside')]) relaybox.grantProduce(apiIn(each));
     expect(waitingIn(stack)).toEqual(['Api', 'Beside']);
+  });
+
+  test('a producer does not wait if that stack has a condition', () => {
+    const stack = newStack();
+    const relaybox = relayboxBelow(stack, stack);
+    const condition = new CfnCondition(stack, 'On', { expression: Fn.conditionEquals(stack.region, 'a') });
+    Stack.of(relaybox).nestedStackResource.cfnOptions.condition = condition;
+    relaybox.grantProduce(apiIn(stack));
+    expect(waitingIn(stack)).toEqual([]);
   });
 
   test('a producer does not wait if that stack needs it, or needs its stack', () => {

@@ -1,4 +1,5 @@
 import {
+  Aspects,
   CfnParameter,
   aws_ec2 as ec2,
   aws_lambda as lambda,
@@ -152,6 +153,18 @@ describe('without a VPC', () => {
       const parts = part();
       relayboxIn(parts, propsOf(parts));
       expect(synthProblems(parts)).toMatch(/outside a VPC.*`vpc`.*#other-changes.*relaybox:no-vpc/);
+    });
+
+    test('gets none if an Aspect puts the functions into a VPC', () => {
+      const parts = part();
+      relayboxIn(parts, propsOf(parts));
+      Aspects.of(parts.stack).add({
+        visit(node) {
+          if (node instanceof lambda.CfnFunction)
+            node.vpcConfig = { subnetIds: ['a'], securityGroupIds: ['b'] };
+        },
+      });
+      expect(synthProblems(parts)).not.toMatch(/no-vpc|Error/);
     });
 
     test('gets none once `vpc` is passed', () => {

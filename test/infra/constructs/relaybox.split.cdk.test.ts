@@ -51,6 +51,13 @@ describe('a nested Relaybox', () => {
     );
   });
 
+  test('is not refused if an override names its role', () => {
+    const app = build({ ...nested, partner: ['topic'] });
+    const role = app.node.findAll().find(({ node }) => node.path.endsWith('Relay/FunctionRole/Resource'));
+    (role as cdk.CfnResource).addPropertyOverride('RoleName', 'shop-relay');
+    expect(JSON.stringify(valuesOf(templatesOf(app)['Partner'], 'Principal'))).toContain('role/shop-relay');
+  });
+
   test('can be deployed if it imports the queue, whose policy then names the deployed role', () => {
     const app = build({ ...nested, partner: ['imported queue'] });
     const queue = app.node.findChild('Partner').node.findChild('imported queue') as cdk.aws_sqs.Queue;

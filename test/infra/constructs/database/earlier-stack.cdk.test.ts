@@ -52,3 +52,11 @@ test("a later stack keeps its rules if it adds a group to the server's connectio
   database.allowFrom(groupIn(shop, 'Functions'), ec2.Port.tcp(database.port));
   expect(stacksOfRules(app)).toEqual(['Shop', 'Shop']);
 });
+
+test('so does one that has a VPC of its own for that group', () => {
+  const { app, shop, server, database } = newStacks();
+  const vpc = new ec2.Vpc(shop, 'Own');
+  server.connections.addSecurityGroup(new ec2.SecurityGroup(shop, 'Extra', { vpc }));
+  database.allowFrom(new ec2.SecurityGroup(shop, 'Functions', { vpc }), ec2.Port.tcp(database.port));
+  expect(stacksOfRules(app)).toEqual(['Shop', 'Shop']);
+});
