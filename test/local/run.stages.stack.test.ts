@@ -65,7 +65,7 @@ test.each([[[]], [['--no-watch']]])(
 
     let run = await start();
     expect(run.output.text).toMatch(/starts from the last synth.*repeat the synth that wrote out,/);
-    expect(run.output.text).not.toContain('Running:');
+    expect(run.output.text).not.toMatch(/Running:|with --synth/);
     expect(await run.version()).toBe('synthesised');
 
     synth();
@@ -77,3 +77,13 @@ test.each([[[]], [['--no-watch']]])(
     await run.stop();
   },
 );
+
+test('--app says that a save would lose the options of the last synth', async () => {
+  const cwd = projectFolder({ 'cdk.json': '{ "app": "node app.mjs" }', 'app.mjs': appWith('synthesised') });
+  execFileSync(process.execPath, ['app.mjs'], { cwd, env: { ...process.env, CDK_OUTDIR: join(cwd, 'out') } });
+  const run = local(['--app', 'out/assembly-Dev', '--port', '0', '--json'], cwd);
+  await run.says(/^\{"http".*\}$/m);
+  run.child.kill('SIGINT');
+  await run.ended;
+  expect(run.output.text).toMatch(/overwrites that folder.*with --synth/);
+});
