@@ -2,7 +2,7 @@
 import middy from '@middy/core';
 import fc from 'fast-check';
 import pg from 'pg';
-import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import {
   closeConnections,
   inboxHandler,
@@ -76,11 +76,12 @@ const WAYS = {
 
 const fail = () => Promise.reject(new Error('as asked'));
 
+const SLOW_START = "DO $$ BEGIN RAISE NOTICE 'started'; END $$; SELECT pg_sleep(0.02)";
+
 /** Throws while the server runs a script that commits. */
 async function throwBeside(send, tx, script: string): Promise<never> {
   const started = new Promise((resolve) => tx.once('notice', resolve));
-  const text = `DO $$ BEGIN RAISE NOTICE 'started'; END $$; SELECT pg_sleep(0.02); ${script}; COMMIT`;
-  await Promise.race([started, send(tx, text).catch(ignore)]);
+  await Promise.race([started, send(tx, `${SLOW_START}; ${script}; COMMIT`).catch(ignore)]);
   return await fail();
 }
 
@@ -100,6 +101,13 @@ const ENDINGS = {
   'its own ROLLBACK before the change': (tx, script) => tx.query(`SELECT 1; ROLLBACK; ${script}`),
   'a throw beside its own COMMIT': (tx, script) => throwBeside(WAYS.query, tx, script),
   'a throw beside its own COMMIT in a query object': (tx, script) => throwBeside(submit, tx, script),
+  async 'a commit behind a statement that pg has given up on'(tx, script, skip) {
+    const started = new Promise((resolve) => tx.once('notice', resolve));
+    const given = tx.query({ text: `${SLOW_START}; ${script}`, query_timeout: 1 }).catch(ignore);
+    await Promise.race([started, given]);
+    skip(1);
+    await given;
+  },
   "the invocation's timeout": async (tx, script, skip) => {
     await tx.query(script);
     skip(TIMEOUT_SECONDS * 1000);
@@ -134,6 +142,11 @@ const programs = fc.record({
 /** So that no seed misses an ending, or a way to send a change. */
 const examples = [
   ...Object.keys(ENDINGS).map((ending) => ({ before: [], last: CHANGES[0], ending })),
+  ...Object.keys(ENDINGS).map((ending) => ({
+    before: [['query', 'SET LOCAL ROLE pg_monitor']],
+    last: CHANGES[0],
+    ending,
+  })),
   ...CHANGES.map((text) => ({ before: [['a query object', text]], last: 'SELECT 1', ending: 'commit' })),
 ].map((program) => [program]);
 
@@ -181,4 +194,23 @@ test('a handler that throws beside its own COMMIT is not run again', async () =>
   expect(await db.rows('inbox')).toMatchObject([
     { state: 3, last_error: expect.stringContaining('ended prematurely by COMMIT') },
   ]);
+});
+
+test("a rollback behind a statement that does not end closes the connection, and fills no queue of pg's", async () => {
+  const skip = stopClock();
+  const query = vi.spyOn(pg.Client.prototype, 'query');
+  onTestFinished(() => query.mockRestore());
+  const sent = () =>
+    query.mock.calls.map(([config], n) => ({ text: config.text, to: query.mock.contexts[n] }));
+  const run = ENTRIES.inboxHandler(async (tx) => {
+    const started = new Promise((resolve) => tx.once('notice', resolve));
+    tx.query(`${SLOW_START}, pg_sleep(600)`).catch(ignore);
+    await started.then(fail);
+  });
+  const calls = await until(sent, (all) => all.some(({ text }) => text === ';'));
+  const waiting = calls.find(({ text }) => text === ';');
+  skip(2_000);
+  await run;
+  expect(sent().findLast(({ to }) => to === waiting.to).text).toBe(';');
+  expect(await db.rows('inbox')).toMatchObject([{ state: 0, last_error: 'Error: as asked' }]);
 });
