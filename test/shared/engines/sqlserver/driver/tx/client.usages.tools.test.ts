@@ -228,19 +228,23 @@ describe.each(Object.entries(sqlServerEntries))('in %s', (_, enter) => {
   test.each<[string, (tx: SqlServerTx) => sql.Request]>([
     ['new sql.Request(tx)', (tx) => new sql.Request(tx)],
     ['tx.request()', (tx) => tx.request()],
-  ])('a stream on %s that has failed and stays paused does not stall the commit', async (_, requestOn) => {
-    const { outcome } = await start(({ includes }) =>
-      includes('refused') ? { error: 2627, sets: [['n', 1, 2, 3]] } : undefined,
-    );
-    const work: Work = async (tx) => {
-      const request = Object.assign(requestOn(tx), { stream: true });
-      // As for a reader that has given up at the error.
-      request.on('row', () => request.pause());
-      void request.query('SELECT refused');
-      await once(request, 'error');
-    };
-    expect(await outcome(work)).toBe('refused, commit');
-  });
+  ])(
+    'a stream on %s that has failed and stays paused stalls no commit or statement',
+    async (_, requestOn) => {
+      const { outcome } = await start(({ includes }) =>
+        includes('refused') ? { error: 2627, sets: [['n', 1, 2, 3]] } : undefined,
+      );
+      const work: Work = async (tx) => {
+        const request = Object.assign(requestOn(tx), { stream: true });
+        // As for a reader that has given up at the error.
+        request.on('row', () => request.pause());
+        void request.query('SELECT refused');
+        await once(request, 'error');
+      };
+      expect(await outcome(work)).toBe('refused, commit');
+      expect(await outcome((tx) => work(tx).then(() => later(tx)))).toBe('refused, later, commit');
+    },
+  );
 
   test('a read that is abandoned before its start does not stop the commit', async () => {
     const { outcome } = await start();
