@@ -1,0 +1,54 @@
+import { expect, test } from 'vitest';
+import { GRAPHILE, GRAPHILE_TUNED, GRAPHILE_TWICE, PG_BOSS, type RaceRow, SINGLE } from './report.ts';
+import { headlines, memoryTable } from './write-docs.ts';
+
+type Measured = readonly [name: string, perSecond: number, cpuMs: number];
+
+function race(work: string, ours: Measured, ...peers: Measured[]): RaceRow[] {
+  const [, oursPerSecond, oursCpuMs] = ours;
+  return [ours, ...peers].map(([name, perSecond, cpuMs]) => ({
+    work,
+    name,
+    perSecond,
+    cpuMs,
+    trips: 2,
+    oursPerSecond,
+    ratio: oursPerSecond / perSecond,
+    cpuRatio: oursCpuMs / cpuMs,
+  }));
+}
+
+/** At 512 MB, a function has 289 ms of CPU time each second. */
+const races = [
+  ...race(
+    SINGLE,
+    ['inboxHandler', 500, 1],
+    [PG_BOSS, 160, 1.4],
+    [GRAPHILE, 400, 0.6],
+    [GRAPHILE_TUNED, 625, 0.4],
+    [GRAPHILE_TWICE, 1250, 0.2],
+  ),
+  ...race('One statement per batch', ['inboxBatchHandler', 1000, 0.1], [PG_BOSS, 800, 0.2]),
+  ...race('One statement per message', ['inboxBatchHandler', 100, 0.3], [PG_BOSS, 200, 0.1]),
+];
+
+test("the estimate is the ratio of the CPU times, if Relaybox's capped rate leads by more", () => {
+  // The capped rates are 289 and 160, which would give 1.8.
+  expect(memoryTable(races)).toContain('| pg-boss, one message in each transaction | 3.13× | 1.4× |');
+});
+
+test("the estimate is the ratio of the capped rates, if Relaybox's CPU time leads by more", () => {
+  // Neither side reaches its cap. The CPU times would give 2.0.
+  expect(memoryTable(races)).toContain('| pg-boss, with batches of 50 on both sides | 1.25× | 1.3× |');
+});
+
+test("the README has two of the manual's five comparisons: pg-boss, and the tuned graphile-worker", () => {
+  const [head, rule, ...rows] = memoryTable(races);
+  expect(rows).toHaveLength(5);
+  expect(headlines(races)).toEqual([
+    head,
+    rule,
+    '| pg-boss, one message in each transaction | 3.13× | 1.4× |',
+    '| graphile-worker, in a hand-tuned transaction | 0.80× | 0.4× |',
+  ]);
+});
