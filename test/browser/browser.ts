@@ -3,6 +3,7 @@ import { delimiter, join } from 'node:path';
 import axe from 'axe-core';
 import { type BrowserContext, chromium, type Locator, type Page } from 'playwright-core';
 import { afterAll, afterEach, expect, inject } from 'vitest';
+import { sharp } from '../.tools/sharp.ts';
 import { patience } from '../support/patience.ts';
 
 declare module 'vitest' {
@@ -85,11 +86,16 @@ export async function enter(target: Locator): Promise<void> {
   await target.page().keyboard.press('Enter');
 }
 
+/** The package contains the screenshots, and 256 colours make them less than half as large. */
+async function saveScreenshot(page: Page, name: string, fullPage: boolean): Promise<void> {
+  const screenshot = await page.screenshot({ fullPage, caret: 'initial' });
+  await sharp(screenshot).png({ palette: true, effort: 10 }).toFile(`docs/images/console-${name}.png`);
+}
+
 /** Waits for the view to load, checks it with axe and for sideways overflow, and, with `--update`, saves a named view for the docs. */
 export async function inspect(page: Page, name?: string, fullPage = true): Promise<void> {
   await page.locator('main:not(:has(.loading))').waitFor();
-  if (name && inject('screenshots'))
-    await page.screenshot({ path: `docs/images/console-${name}.png`, fullPage, caret: 'initial' });
+  if (name && inject('screenshots')) await saveScreenshot(page, name, fullPage);
   if (!(await page.evaluate('"axe" in window'))) await page.evaluate(axe.source);
   const { violations } = await page.evaluate<axe.AxeResults>("axe.run({ resultTypes: ['violations'] })");
   expect.soft(violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`)).toEqual([]);
