@@ -107,8 +107,7 @@ export interface StageSetup {
 /** That function's CPU time for each message, beside that of one that is written by hand. */
 export interface StageRow extends StageSetup {
   readonly cpuMs: number;
-  readonly byHandMs: number;
-  /** Relaybox's time, divided by the other. */
+  /** That time, divided by the other function's. */
   readonly ratio: number;
 }
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { GRAPHILE, GRAPHILE_TUNED, GRAPHILE_TWICE, PG_BOSS, type RaceRow, SINGLE } from './report.ts';
-import { headlines, memoryTable } from './write-docs.ts';
+import { headlines, memoryTable, routeTable } from './write-docs.ts';
 
 type Measured = readonly [name: string, perSecond: number, cpuMs: number];
 
@@ -51,4 +51,9 @@ test("the README has two of the manual's five comparisons: pg-boss, and the tune
     '| pg-boss, one message in each transaction | 3.13× | 1.4× |',
     '| graphile-worker, in a hand-tuned transaction | 0.80× | 0.4× |',
   ]);
+});
+
+test('the route gives a handler the CPU time of the table of backlogs, and keeps its own ratio', () => {
+  const handler = { name: 'Handler', megabytes: 512, instances: 2, cpuMs: 1.6, ratio: 2 };
+  expect(routeTable([handler], races, 'a machine')).toContain('| Handler | 1 | 2.0 | 580 |');
 });
