@@ -14,6 +14,6 @@ test('the main entry imports no package, and no layer above messages', async () 
   });
   const imported = Object.values(metafile.inputs).flatMap(({ imports }) => imports.map(({ path }) => path));
   expect(imported).toContain('shared/core/errors.ts');
-  const allowed = (path: string) => isBuiltin(path) || /^shared\/(core|message|compat)\//.test(path);
+  const allowed = (path: string) => isBuiltin(path) || /^shared\/(core|message)\//.test(path);
   expect(imported.filter((path) => !allowed(path))).toEqual([]);
 });

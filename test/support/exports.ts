@@ -61,9 +61,7 @@ function exportedBy(file: string, statement: ESTree.Node): Declared[] {
       return { ...source.doc(statement), name: source.text(specifier.exported), file, node: statement };
     const found = statement.source ? imported(file, statement.source.value, local) : lookUp(file, local);
     if (!found) throw new Error(`${file} exports ${local}, but its declaration was not found.`);
-    // A name can be deprecated in one entry point and current in another.
-    const tags = new Map([...found.tags, ...source.doc(specifier).tags]);
-    return { ...found, tags, name: source.text(specifier.exported) };
+    return { ...found, name: source.text(specifier.exported) };
   });
 }
 

@@ -1,15 +1,14 @@
 import { State } from '../../message/message.ts';
 import { storedHeaders } from '../../message/stored-headers.ts';
 import { type FullInboxHarness, type InboxIdentity, inboxRow } from '../inbox/harness.ts';
-import type { InboxFault } from './faults.ts';
 import { MemoryInboxStore } from './inbox-store.ts';
 import { InboxTables } from './inbox-tables.ts';
 import { change, now, pendingRecord, view } from './record.ts';
 import type { MemoryTx } from './transaction.ts';
 
-/** A harness over a new in-memory inbox, optionally with deliberate faults. */
-export async function memoryInbox(faults: Iterable<InboxFault> = []): Promise<FullInboxHarness<MemoryTx>> {
-  return inboxHarness(new InboxTables(faults));
+/** A harness over a new in-memory inbox. */
+export async function memoryInbox(): Promise<FullInboxHarness<MemoryTx>> {
+  return inboxHarness(new InboxTables());
 }
 
 /** A harness over an in-memory inbox. */

@@ -12,7 +12,20 @@ import { leasing } from './leasing.ts';
 import { reading } from './reading.ts';
 import { settling } from './settling.ts';
 
-/** The cases that every outbox store must pass. */
+/**
+ * The cases that every outbox store must pass. They work with any test runner.
+ *
+ * @example
+ * ```ts
+ * import { outboxStoreContract } from 'relaybox/store-suite';
+ * import { describe, it } from 'node:test';
+ *
+ * describe('my outbox store', () => {
+ *   for (const c of outboxStoreContract(setup)) it(c.name, c.run);
+ * });
+ * ```
+ * @param setup makes a harness with empty tables; called once per case, which closes it
+ */
 export function outboxStoreContract(setup: () => Promise<OutboxHarness>): ContractCase[] {
   return collect<OutboxHarness, FullOutboxHarness>(setup, completeOutboxStore, [
     adding,

@@ -173,10 +173,7 @@ test.each([
   ['no store', () => sqsConsumer({}, handle)],
   ['a store that was not awaited', () => createIngest({ store: Promise.resolve(store) })],
   ['the other kind of store', () => createRelay({ store })],
-  [
-    'a store that cannot list its lanes',
-    () => createRelay({ store: without(outboxStore, 'survey', 'dueLanes') }),
-  ],
+  ['a store that cannot list its lanes', () => createRelay({ store: without(outboxStore, 'survey') })],
   ['a misspelt option', () => inboxHandler({ store, messageType, maxRetrys: 1 }, handle)],
   ['onFailed without markEnded', () => inboxHandler({ store: noEnd, messageType, onFailed: handle }, handle)],
   [

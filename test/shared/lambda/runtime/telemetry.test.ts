@@ -54,7 +54,7 @@ describe('metrics of an invocation', () => {
     expect(output.blobs().map(({ lane }) => lane)).toEqual(['ge\\u00e4ndert\\u000a', '\\u0020', 'a b']);
   });
 
-  it('are written under their deprecated names too, unless monitoring is essential', () => {
+  it('are each written under one name, and only a few if monitoring is essential', () => {
     const output = capture();
     for (const level of ['full', 'essential']) {
       vi.stubEnv('RELAYBOX_MONITORING', level);
@@ -66,13 +66,8 @@ describe('metrics of an invocation', () => {
     vi.unstubAllEnvs();
 
     const [full, essential] = output.blobs();
-    expect(full).toMatchObject({
-      lane: 'orders',
-      BecameUnavailable: 2,
-      LaneOpened: 2,
-      UnavailableLanes: 1,
-      OpenLanes: 1,
-    });
+    expect(full).toMatchObject({ lane: 'orders', BecameUnavailable: 2, UnavailableLanes: 1 });
+    expect(full?._aws.CloudWatchMetrics[0].Metrics).toHaveLength(2);
     expect(essential?._aws.CloudWatchMetrics[0].Metrics).toEqual([
       { Name: 'UnavailableLanes', Unit: 'Count' },
     ]);

@@ -1,10 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import {
-  type InboxFault,
-  inboxFaults,
-  inboxStoreContract,
-  memoryInbox,
-} from '../../../../shared/store-suite/index.ts';
+import { inboxStoreContract } from '../../../../shared/store-suite/index.ts';
+import { type InboxFault, inboxFaults } from '../../../../shared/store-suite/memory/faults.ts';
+import { inboxHarness } from '../../../../shared/store-suite/memory/inbox-harness.ts';
+import { InboxTables } from '../../../../shared/store-suite/memory/inbox-tables.ts';
 
 /** The case that must catch each fault. Others may fail too. */
 const noticedBy: Record<InboxFault, string> = {
@@ -47,8 +45,8 @@ const noticedBy: Record<InboxFault, string> = {
 describe('the inbox suite notices a store in which', () => {
   for (const fault of inboxFaults) {
     it.concurrent(`${fault} (${noticedBy[fault]})`, async () => {
-      const [c, ...others] = inboxStoreContract(() => memoryInbox([fault])).filter(({ name }) =>
-        name.includes(noticedBy[fault]),
+      const [c, ...others] = inboxStoreContract(async () => inboxHarness(new InboxTables([fault]))).filter(
+        ({ name }) => name.includes(noticedBy[fault]),
       );
       expect(c).toBeDefined();
       expect(others).toEqual([]);

@@ -1,10 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import {
-  memoryOutbox,
-  type OutboxFault,
-  outboxFaults,
-  outboxStoreContract,
-} from '../../../../shared/store-suite/index.ts';
+import { outboxStoreContract } from '../../../../shared/store-suite/index.ts';
+import { type OutboxFault, outboxFaults } from '../../../../shared/store-suite/memory/faults.ts';
+import { outboxHarness } from '../../../../shared/store-suite/memory/outbox-harness.ts';
+import { OutboxTables } from '../../../../shared/store-suite/memory/outbox-tables.ts';
 
 /** The case that must catch each fault. Others may fail too. */
 const noticedBy: Record<OutboxFault, string> = {
@@ -46,8 +44,8 @@ const noticedBy: Record<OutboxFault, string> = {
 describe('the outbox suite notices a store in which', () => {
   for (const fault of outboxFaults) {
     it.concurrent(`${fault} (${noticedBy[fault]})`, async () => {
-      const [c, ...others] = outboxStoreContract(() => memoryOutbox([fault])).filter(({ name }) =>
-        name.includes(noticedBy[fault]),
+      const [c, ...others] = outboxStoreContract(async () => outboxHarness(new OutboxTables([fault]))).filter(
+        ({ name }) => name.includes(noticedBy[fault]),
       );
       expect(c).toBeDefined();
       expect(others).toEqual([]);

@@ -9,25 +9,25 @@ import { legacySchema } from '../../../../support/legacy-schema.ts';
 const names = postgresNames();
 
 test.each<[string, (db: TestDatabase) => Promise<unknown>]>([
-  ['option', ({ pool }) => migrate(pool, names, { replaceSeedIdentity: true })],
+  ['option', ({ pool }) => migrate(pool, names, { replaceLegacyIdentity: true })],
   [
     'flag',
-    async ({ url }) => (await cli(['migrate', '--replace-seed-identity', '--json', '--url', url])).json(),
+    async ({ url }) => (await cli(['migrate', '--replace-legacy-identity', '--json', '--url', url])).json(),
   ],
   [
     'request',
     ({ url }) => {
       vi.stubEnv('RELAYBOX_DATABASE_URL', url);
-      return handler({ replaceSeedIdentity: true }).finally(closeConnections);
+      return handler({ replaceLegacyIdentity: true }).finally(closeConnections);
     },
   ],
-])('the deprecated %s replaces the .NET package’s unique index', async (_, replace) => {
+])('the %s replaces the .NET package’s unique index', async (_, replace) => {
   const db = await createDatabase();
   onTestFinished(() => db.drop());
   await db.pool.query(legacySchema);
-  expect(await migrate(db.pool, names)).toMatchObject({ seedIdentity: true, legacyIdentity: true });
-  expect(await checkSchema(db.pool, names)).toMatchObject({ seedIdentity: true });
+  expect(await migrate(db.pool, names)).toMatchObject({ legacyIdentity: true });
+  expect(await checkSchema(db.pool, names)).toMatchObject({ legacyIdentity: true });
 
-  expect(await replace(db)).toMatchObject({ seedIdentity: false, legacyIdentity: false });
-  expect(await checkSchema(db.pool, names)).toMatchObject({ seedIdentity: false });
+  expect(await replace(db)).toMatchObject({ legacyIdentity: false });
+  expect(await checkSchema(db.pool, names)).toMatchObject({ legacyIdentity: false });
 });
