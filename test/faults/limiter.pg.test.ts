@@ -5,7 +5,6 @@ import { startHandlers } from '../../shared/host/start.ts';
 import {
   closeConnections,
   type HandlerContext,
-  inboxBatchHandler,
   inboxHandler,
   sqsConsumer,
   withTransaction,
@@ -47,12 +46,6 @@ async function book({ tx }: Tools, { n, account, cents }: Credit): Promise<void>
   await tx.query('UPDATE accounts SET balance = $2 WHERE id = $1', [account, rows[0].balance + cents]);
   await db.effects.write(tx, String(n));
 }
-
-const ways = {
-  'takes its tools': book,
-  "uses nested: 'join'": (_: Tools, credit: Credit) =>
-    withTransaction((tools) => book(tools, credit), { settings, nested: 'join' }),
-};
 
 type Handle = (credit: Credit, tools: Tools) => Promise<void>;
 
@@ -106,24 +99,13 @@ async function expectEachCreditOnce(): Promise<void> {
   expect((await db.effects.all()).map(Number).sort((a, b) => a - b)).toEqual(credits.map(({ n }) => n));
 }
 
-describe.each(Object.entries(ways))('shared code that %s', (_, credit) => {
+describe('shared code that takes its tools', () => {
   it.each(Object.entries(receivers))('books each credit once behind a limiter, in %s', async (_, receive) => {
     const [limit, sendMail] = [limiter(), failingOnce()];
     await receive(async (payload, tools) => {
-      await limit(() => credit(tools, payload));
+      await limit(() => book(tools, payload));
       await sendMail(payload);
     });
     await expectEachCreditOnce();
   });
-});
-
-it("books each credit once if a batch's joined calls start side by side", async () => {
-  const sendMail = failingOnce();
-  const handler = inboxBatchHandler<Credit>(options, async (messages, tools) => {
-    await Promise.all(messages.map(({ payload }) => ways["uses nested: 'join'"](tools, payload)));
-    for (const { payload } of messages) await sendMail(payload);
-  });
-  await ingest();
-  while (!(await allProcessed())) await handler({});
-  await expectEachCreditOnce();
 });

@@ -1,14 +1,10 @@
 /** Whether two settings lead to the same database. */
 import type { DatabaseSettings } from './database.ts';
 
-/** Ignores the login, and all parameters but `hostaddr`. Two names of one remote host look like two databases. */
-export function sameDatabase(one: DatabaseSettings, other: DatabaseSettings): boolean {
-  return one === other || addressOf(one) === addressOf(other);
-}
-
 /** Every transaction needs its address, and parsing a URL is slow. */
 const addresses = new WeakMap<DatabaseSettings, string>();
 
+/** Ignores the login, and all parameters but `hostaddr`. Two names of one remote host look like two databases. */
 export function addressOf(settings: DatabaseSettings): string {
   const known = addresses.get(settings) ?? parseAddress(settings);
   addresses.set(settings, known);

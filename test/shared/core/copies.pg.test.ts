@@ -70,18 +70,9 @@ test("a transaction inside another copy's gets the warning of any nested one", a
   expect(warnings()).toEqual([expect.stringContaining('has a transaction of its own')]);
 });
 
-test('a join across copies still commits, and warns once with both places', async () => {
-  const warnings = watchWarnings();
-  const join = () =>
-    library.withTransaction(({ outbox }) => outbox.add(followUp('joined')), { nested: 'join' });
-  await handleOne(app, async () => {
-    await join();
-    await join();
-  });
-  expect(await inheritedBy(db.pool, 'joined')).toHaveLength(2);
-  expect(warnings().filter((text) => text.includes('cannot join'))).toEqual([
-    expect.stringContaining(bothCopies),
-  ]);
+test("a caught join fails the other copy's transaction", async () => {
+  const join = () => library.withTransaction(() => undefined, { nested: 'join' }).catch(() => undefined);
+  await expect(app.withTransaction(join)).rejects.toThrow("nested: 'join' is refused");
 });
 
 test("a handler on another copy's host runs, and warns once with both places", async () => {

@@ -6,7 +6,7 @@ import { type NewMessage, newId, type Publisher } from '../../../shared/index.ts
 import { withTransactionFor } from '../../../shared/lambda/functions/with-transaction.ts';
 import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../shared/lambda/settings/environment.ts';
-import type { FullOutbox } from '../../../shared/outbox/producer.ts';
+import type { Outbox } from '../../../shared/outbox/producer.ts';
 import { runRelay } from '../../../shared/outbox/relay.ts';
 import { relayDefaults } from '../../../shared/outbox/relay-options.ts';
 import { engine } from '../../support/engine/engine.ts';
@@ -140,7 +140,7 @@ it.each([
   const version = (payload: number) => reminder({ id, payload, delaySeconds: 3_600 });
   if (found === 'cancelled') await db.add([version(1)]);
   const [first, second] = [await begin(), await begin()];
-  const cancel = ({ tx }) => (db.producer as FullOutbox<unknown>).cancel(tx, id);
+  const cancel = ({ tx }) => (db.producer as Outbox<unknown>).cancel(tx, id);
   expect(await cancel(first)).toBe(found);
   await first.add([version(2)]);
 

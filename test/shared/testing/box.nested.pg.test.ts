@@ -1,6 +1,10 @@
 import { afterAll, beforeEach, expect, inject, it } from 'vitest';
-import { TransactionError } from '../../../shared/index.ts';
-import { inboxHandler, sqsConsumer, withTransaction } from '../../../shared/lambda/postgres/index.ts';
+import {
+  inboxHandler,
+  sqsConsumer,
+  type Tools,
+  withTransaction,
+} from '../../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../../shared/testing/index.ts';
 import { watchWarnings } from '../../support/warnings.ts';
 
@@ -11,18 +15,16 @@ const box = await testRelaybox({
 afterAll(() => box.close());
 beforeEach(() => box.reset().then(() => box.query('TRUNCATE credits')));
 
-/** It has no context and no settings, and the environment names no database. */
-const credit = (nested?: 'join') =>
-  withTransaction(
-    async ({ tx, outbox }) => {
-      await tx.query('INSERT INTO credits VALUES (500)');
-      await outbox.add({ destination: 'events', messageType: 'credited', payload: {} });
-    },
-    { nested },
-  );
+async function credit({ tx, outbox }: Tools): Promise<void> {
+  await tx.query('INSERT INTO credits VALUES (500)');
+  await outbox.add({ destination: 'events', messageType: 'credited', payload: {} });
+}
 
-const failsOnce = (nested?: 'join') => async (message: { attempt: number }) => {
-  await credit(nested);
+/** It has no context and no settings, and the environment names no database. */
+const creditAlone = () => withTransaction(credit);
+
+const failsOnce = (work) => async (message: { attempt: number }, tools: Tools) => {
+  await work(tools);
   if (message.attempt === 1) throw new Error('not yet');
 };
 
@@ -34,32 +36,22 @@ async function creditsAfterRetry(handler: Parameters<typeof box.deliver>[0]): Pr
 }
 
 it.each([
-  ['a handler', inboxHandler({ messageType: 'refund' }, failsOnce('join'))],
-  ['a consumer', sqsConsumer({}, failsOnce('join'))],
-])('lets shared code join %s, so that a retry writes once', async (_, handler) => {
+  ['a handler', inboxHandler({ messageType: 'refund' }, failsOnce(credit))],
+  ['a consumer', sqsConsumer({}, failsOnce(credit))],
+])('lets shared code take the tools of %s, so that a retry writes once', async (_, handler) => {
   expect(await creditsAfterRetry(handler)).toEqual([1, 1]);
 });
 
 it('runs a separate call on the test database too, and warns once', async () => {
   const warnings = watchWarnings();
-  expect(await creditsAfterRetry(inboxHandler({ messageType: 'refund' }, failsOnce()))).toEqual([2, 2]);
+  expect(await creditsAfterRetry(inboxHandler({ messageType: 'refund' }, failsOnce(creditAlone)))).toEqual([
+    2, 2,
+  ]);
   expect(warnings()).toEqual([expect.stringContaining('withTransaction')]);
 });
 
-it('refuses a join after the handler has thrown', async () => {
-  const gate = Promise.withResolvers<void>();
-  let late: Promise<unknown> | undefined;
-  const handler = inboxHandler({ messageType: 'refund' }, () => {
-    late = gate.promise.then(() => credit('join'));
-    throw new Error('no');
-  });
-  await box.deliver(handler, 'refund', {});
-  gate.resolve();
-  await expect(late).rejects.toThrow(TransactionError);
-});
-
-it("lets shared code join a call that has the box's context", async () => {
-  await withTransaction(() => credit('join'), { context: box.context() });
+it("runs a call inside one that has the box's context on the test database", async () => {
+  await withTransaction(() => withTransaction(credit, { nested: 'separate' }), { context: box.context() });
   expect(await box.added()).toHaveLength(1);
 });
 

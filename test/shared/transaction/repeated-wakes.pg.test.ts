@@ -9,7 +9,7 @@ import {
   withTransaction,
 } from '../../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../../shared/testing/index.ts';
-import { wakesWithoutContext } from '../../../shared/transaction/repeated-wakes.ts';
+import { transactionsWithoutContext } from '../../../shared/transaction/running-calls.ts';
 
 const box = await testRelaybox({ url: inject('postgresUrl') });
 afterAll(() => box.close());
@@ -92,6 +92,7 @@ test('a wake beside an open transaction is not repeated', async () => {
 
 // Otherwise each request of a busy server would keep all earlier ones in memory.
 describe('a request behind transactional()', () => {
+  const openLists = () => [...transactionsWithoutContext].map(({ repeatedWakes }) => repeatedWakes);
   const request = (work) =>
     middy()
       .use(transactional({ wake: async () => {} }))
@@ -100,7 +101,7 @@ describe('a request behind transactional()', () => {
   test("does not hold the wake that follows another request's commit", async () => {
     await request(async () => {
       await request((own) => own.outbox.add({ destination: 'orders', messageType: 'placed', payload: {} }));
-      expect([...wakesWithoutContext]).toEqual([[]]);
+      expect(openLists()).toEqual([[]]);
     });
   });
 
@@ -121,7 +122,7 @@ describe('a request behind transactional()', () => {
   test.each([200, 400])('holds no wake after it has answered with %i', async (statusCode) => {
     const lists = [];
     await request(async (tools) => {
-      lists.push(...wakesWithoutContext);
+      lists.push(...openLists());
       await place(tools);
       return { statusCode };
     });

@@ -6,7 +6,7 @@ import {
   type HandlingReport,
   handleDue,
 } from '../../../shared/inbox/worker/handle-due.ts';
-import type { HandlerTools } from '../../../shared/lambda/transaction/bound-handler.ts';
+import type { HandlerContextOf } from '../../../shared/lambda/transaction/bound-handler.ts';
 import type { AddResult, Message, NewMessage } from '../../../shared/message/message.ts';
 import type { Transaction } from '../../../shared/transaction/transaction.ts';
 import type { EngineDatabase, TestTx } from './test-engine.ts';
@@ -16,7 +16,10 @@ export interface TestOutbox {
   add(message: NewMessage): Promise<AddResult>;
 }
 
-type Handler<Input> = (input: Input, tools: HandlerTools<TestTx, TestOutbox>) => unknown;
+type Handler<Input> = (
+  input: Input,
+  tools: Omit<HandlerContextOf<TestTx>, 'outbox' | 'inbox'> & { outbox: TestOutbox },
+) => unknown;
 export type TestHandler<Payload = unknown> = Handler<Message<Payload>>;
 type Options<Payload> = Partial<HandleOptions<Payload, TestTx>>;
 

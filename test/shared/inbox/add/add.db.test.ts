@@ -8,7 +8,7 @@ import { transactionalFor } from '../../../../shared/lambda/functions/transactio
 import { withTransactionFor } from '../../../../shared/lambda/functions/with-transaction.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
-import type { FullBoundInbox } from '../../../../shared/lambda/transaction/bound-boxes.ts';
+import type { BoundInbox } from '../../../../shared/lambda/transaction/bound-boxes.ts';
 import { replaceWaker } from '../../../../shared/publish/wake.ts';
 import { sqsEvent, testMessage } from '../../../../shared/testing/events.ts';
 import { testTools } from '../../../../shared/testing/tools.ts';
@@ -56,7 +56,7 @@ afterAll(async () => {
   await db.drop();
 });
 
-type Work = (inbox: FullBoundInbox) => Promise<unknown>;
+type Work = (inbox: BoundInbox) => Promise<unknown>;
 
 const ways: Readonly<Record<string, (work: Work) => Promise<unknown>>> = {
   withTransaction: (work) => withTransaction(({ inbox }) => work(inbox), { settings }),

@@ -23,20 +23,14 @@ const credit = (key: string) => ({
   partitionKey: key,
 });
 
-it.each([
-  ['its inbox', (inbox, message) => inbox.add(message)],
-  [
-    'a joined call',
-    (_, message) => withTransaction(({ inbox }) => inbox.add(message), { settings, nested: 'join' }),
-  ],
-])("two handlers that add to each other's keys through %s do not deadlock", async (_, add) => {
+it("two handlers that add to each other's keys do not deadlock", async () => {
   await db.inbox.ingest(['a', 'b'].map((partitionKey) => inboxRow({ partitionKey })));
   let [calls, added] = [0, 0];
   const handler = inboxHandlerFor(lambdaEngine)(
     { messageType: 'order.placed', settings },
     async ({ partitionKey }, { inbox }) => {
       calls++;
-      await add(inbox, credit(partitionKey === 'a' ? 'b' : 'a'));
+      await inbox.add(credit(partitionKey === 'a' ? 'b' : 'a'));
       added++;
       // The other handler has added too, or it waits for this one.
       await until(db.waiting, (waiting) => added >= 2 || waiting > 0);

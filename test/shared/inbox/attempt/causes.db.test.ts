@@ -67,19 +67,6 @@ const cases = {
     inBatch: ['released', 'released'],
     cut: false,
   },
-  'unsafe join': {
-    arrange() {
-      const handler = (_, { interrupt }) => {
-        interrupt('It joined');
-        throw new Rejected('whatever the handler makes of that');
-      };
-      return { handler };
-    },
-    kind: 'interrupted',
-    alone: ['released'],
-    inBatch: ['released', 'released'],
-    cut: false,
-  },
   shutdown: {
     arrange() {
       const [skip, stop] = [stopClock(), new AbortController()];

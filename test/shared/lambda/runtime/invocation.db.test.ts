@@ -67,13 +67,12 @@ it('a handler that was cut off cannot write after its run has returned', async (
       Promise.allSettled([
         db.effects.write(tx, 'direct'),
         outbox.add({ destination: 'd', messageType: 't', payload: 1 }),
-        withTransaction((joined) => db.effects.write(joined.tx, 'joined'), { settings, nested: 'join' }),
       ]),
     );
     shutdown.abort();
     return writes;
   })({}, { shutdown: shutdown.signal, drainMs: 0 });
   returned.resolve();
-  expect(await writes).toMatchObject(Array(3).fill({ status: 'rejected' }));
+  expect(await writes).toMatchObject(Array(2).fill({ status: 'rejected' }));
   expect(await db.effects.all()).toEqual([]);
 });

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
-import { sameDatabase } from '../../../../shared/lambda/settings/address.ts';
+import { addressOf } from '../../../../shared/lambda/settings/address.ts';
 
+const sameDatabase = (one, other) => addressOf(one) === addressOf(other);
 const app = { url: 'postgres://me:secret@localhost/app' };
 
 it.each([
