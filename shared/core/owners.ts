@@ -34,16 +34,17 @@ export type OwnerRecord = v.InferOutput<typeof record>;
  * 1. writes this deployment's record, and keeps its `since`
  * 2. drops the records that had already lapsed at this deployment's previous write. So a first write drops nothing, and
  *    neither does the first write after an outage that stopped every worker.
- * 3. passes the lane's records to `meet`
+ * 3. returns the lane's records, for `OnOwners`
  */
 export interface Owner {
   /** A `DeploymentName` as JSON. */
   readonly deployment: string;
   /** How long a record lasts without another write. */
   readonly lapseMs: number;
-  /** Each row has a `lane` and its `owners`. A store may clone its requests, and a clone lacks this method. */
-  meet?(rows: readonly DriverRow[]): void;
 }
+
+/** Gets the rows of that statement, each with a `lane` and its `owners`. It warns of another deployment. */
+export type OnOwners = (rows: readonly DriverRow[]) => void;
 
 /** Reads a lane's `owners` column. */
 export function ownersIn(text: unknown): readonly OwnerRecord[] {

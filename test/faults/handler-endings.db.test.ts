@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from 'vitest';
 import { Deadline } from '../../shared/core/deadline.ts';
 import { Rejected, Unavailable } from '../../shared/core/errors.ts';
-import { handleDue } from '../../shared/inbox/worker/handle-due.ts';
 import { random } from '../../shared/store-suite/case.ts';
 import { engine } from '../support/engine/engine.ts';
 import { handlingOn, type TestHandler, withCommit } from '../support/engine/handling.ts';
 import { below } from '../support/engine/values.ts';
+import { handleTypes } from '../support/handle-types.ts';
 import { claimRequest, inboxRow } from '../support/inbox-rows.ts';
 
 const db = await engine.createDatabase();
@@ -59,9 +59,7 @@ test('through outages, deaths and lost commit answers, each message is handled o
       retry: { firstSeconds: 0 },
       deadline: Deadline.in(60_000),
     } as const;
-    await handleDue(...TYPES.map((messageType) => ({ ...options, messageType }))).finally(() =>
-      instance.end(),
-    );
+    await handleTypes(options, TYPES).finally(() => instance.end());
   }
 
   // A function claims a batch and dies.

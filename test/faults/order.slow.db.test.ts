@@ -6,12 +6,12 @@ import { Deadline } from '../../shared/core/deadline.ts';
 import { silent } from '../../shared/core/telemetry.ts';
 import { toRecord } from '../../shared/host/records.ts';
 import { ingest } from '../../shared/inbox/sqs/ingest.ts';
-import { handleDue } from '../../shared/inbox/worker/handle-due.ts';
 import type { SqsRecord } from '../../shared/message/envelope/read.ts';
 import { sqsClient } from '../../shared/publish/sqs.ts';
 import { engine } from '../support/engine/engine.ts';
 import { createRelayWorld, quick, type RelayWorld } from '../support/engine/relay-world.ts';
 import { above, secondsFromNow } from '../support/engine/values.ts';
+import { handleTypes } from '../support/handle-types.ts';
 import { until } from '../support/until.ts';
 import { LeaseAudit } from './lease-audit.ts';
 
@@ -71,7 +71,7 @@ async function handleFifo(world: RelayWorld, queue: LocalQueue): Promise<void> {
   let attempts = 0;
   let taken = 0;
   const handle = () =>
-    handleDue({
+    handleTypes({
       store,
       messageType: 'order.changed',
       retry: { firstSeconds: 0.05, factor: 1, maxSeconds: 0.05 },

@@ -2,15 +2,13 @@ import type { SqlExecutor } from '../../core/executor.ts';
 import type { Transaction } from '../../transaction/transaction.ts';
 import { hasKey, type KeyLease } from './keys.ts';
 import type { LockedKeys } from './locked-keys.ts';
-import { runMsOf } from './run-time.ts';
 import { endedRow, type SettleStatements, type Write } from './settle.ts';
-import { SkippedKeys } from './skipped-keys.ts';
-import type { ClaimedInboxMessage, InboxStore, Marked } from './store.ts';
+import type { ClaimedInboxMessage, InboxStore, Marked, MarkOptions } from './store.ts';
 
 /** What a mark does about a key that another transaction has locked. */
 export type IfLocked = 'skip' | 'wait';
 
-export interface MarkOptions {
+export interface EngineMarkOptions {
   /** The transaction's COMMIT may go along. */
   readonly last: boolean;
   readonly ifLocked: IfLocked;
@@ -32,7 +30,7 @@ export interface MarkStatements extends Pick<SettleStatements, 'failing'> {
   markProcessed(
     executor: SqlExecutor,
     messages: readonly ClaimedInboxMessage[],
-    options: MarkOptions,
+    options: EngineMarkOptions,
   ): Promise<EngineMark | undefined>;
   /** Locks a key, runs the write for one of its messages, and ends the key's lease. */
   markUnderKey(
@@ -48,27 +46,31 @@ type Marks<Tx> = Required<Pick<InboxStore<Tx>, 'markProcessed' | 'commitProcesse
 /** The marks of an inbox store, on an engine's statements. */
 export function marks<Tx>(engine: MarkStatements, locked: LockedKeys): Marks<Tx> {
   async function mark(
-    transaction: Transaction<Tx>,
+    { skippedKeys }: MarkOptions,
     write: (ifLocked: IfLocked) => Promise<EngineMark | undefined>,
   ): Promise<Marked | undefined> {
-    const skippedKeys = SkippedKeys.of(transaction);
     const marked = await write(skippedKeys ? 'skip' : 'wait');
     if (marked === undefined) return undefined;
-    skippedKeys?.note(marked.skipped, locked);
-    return { nextTypes: marked.nextTypes };
+    const { skipped, nextTypes } = marked;
+    if (skipped.length > 0) skippedKeys?.noteSkipped((leftMs) => locked.queueToGiveBack(skipped, leftMs));
+    return { nextTypes };
   }
 
-  function processed(transaction: Transaction<Tx>, messages: readonly ClaimedInboxMessage[], last: boolean) {
-    return mark(transaction, (ifLocked) =>
-      engine.markProcessed(transaction.executor, messages, { last, ifLocked, runMs: runMsOf(transaction) }),
-    );
+  function processed(
+    { executor }: Transaction<Tx>,
+    messages: readonly ClaimedInboxMessage[],
+    options: MarkOptions,
+    last: boolean,
+  ): Promise<Marked | undefined> {
+    const runMs = options.runMs ?? null;
+    return mark(options, (ifLocked) => engine.markProcessed(executor, messages, { last, ifLocked, runMs }));
   }
 
   return {
-    markProcessed: (transaction, message) => processed(transaction, [message], false),
+    markProcessed: (transaction, message, options = {}) => processed(transaction, [message], options, false),
 
-    async commitProcessed(transaction, messages) {
-      const marked = await processed(transaction, messages, true).catch(async (error) => {
+    async commitProcessed(transaction, messages, options = {}) {
+      const marked = await processed(transaction, messages, options, true).catch(async (error) => {
         await transaction.rollback();
         throw error;
       });
@@ -76,14 +78,14 @@ export function marks<Tx>(engine: MarkStatements, locked: LockedKeys): Marks<Tx>
       return marked;
     },
 
-    async markEnded(transaction, message, policy) {
+    async markEnded(transaction, message, policy, options = {}) {
       const { executor } = transaction;
       // A deployment may have removed the hook since the handler gave up.
       const write = engine.failing([
         { ...endedRow(message, policy), compensated: policy.hasOnFailed === true },
       ]);
       if (hasKey(message))
-        return await mark(transaction, (ifLocked) => engine.markUnderKey(executor, message, write, ifLocked));
+        return await mark(options, (ifLocked) => engine.markUnderKey(executor, message, write, ifLocked));
       const { rows } = await write(executor);
       return rows.length > 0 ? { nextTypes: [] } : undefined;
     },

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Instant, instant, since } from '../../core/deadline.ts';
 import { errorText } from '../../core/error-text.ts';
 import type { Logger } from '../../core/telemetry.ts';
-import { NotRenewed } from '../attempt/attempt.ts';
+import { NotRenewed } from '../attempt/limits.ts';
 import { keyOf } from '../store/keys.ts';
 import type { ClaimedInboxMessage, FullInboxStore } from '../store/store.ts';
 
@@ -21,6 +21,12 @@ export type HoldLeases = (
   began: Instant,
   forMs: number,
 ) => Promise<void>;
+
+/** What a job needs while its lease is being renewed. */
+export interface Renewal {
+  readonly leaseLost: LeaseSignal;
+  readonly holdLeases: HoldLeases | undefined;
+}
 
 /**
  * Renews the messages' leases while `work` runs.

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Deadline } from '../../../shared/core/deadline.ts';
 import { giveUpAfter, untilDeadline, within } from '../../../shared/core/time-limit.ts';
-import { watchingLoop } from '../../../shared/inbox/attempt/blocked-loop.ts';
+import { LoopWatch } from '../../../shared/inbox/attempt/blocked-loop.ts';
 import { errorWith } from '../../support/errors.ts';
 
 test('a call that had no time to start is not blamed for the delay', () =>
@@ -49,6 +49,10 @@ test("calls and jobs run where the global timers are a browser's, as in Jest wit
   const { signal } = new AbortController();
   for (const name of ['setImmediate', 'clearImmediate']) vi.stubGlobal(name, undefined);
   vi.stubGlobal('setInterval', () => 1);
-  const both = Promise.all([within(60_000, async () => 'call'), watchingLoop(1, signal, async () => 'job')]);
+  const watched = async () => {
+    new LoopWatch(1, signal).end();
+    return 'job';
+  };
+  const both = Promise.all([within(60_000, async () => 'call'), watched()]);
   expect(await both.finally(vi.unstubAllGlobals)).toEqual(['call', 'job']);
 });

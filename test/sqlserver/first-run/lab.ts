@@ -1,4 +1,5 @@
 import type sql from 'mssql';
+import { Deadline } from '../../../shared/core/deadline.ts';
 import { within } from '../../../shared/core/time-limit.ts';
 import { sqlNumber } from '../../../shared/engines/sqlserver/driver/connection-errors.ts';
 import { connect, type SqlServerDatabase } from '../../../shared/engines/sqlserver/driver/connections.ts';
@@ -211,11 +212,10 @@ export async function handle(
   const { messages } = await claim(inbox, { limit: 10 });
   for (const message of messages) {
     const transaction = await inbox.begin(limits);
-    const skipped = new SkippedKeys({ limitMs: 10_000, signal: new AbortController().signal });
-    skipped.allowIn(transaction, [message]);
+    const skipped = new SkippedKeys([message], Deadline.in(10_000), new AbortController().signal);
     try {
       if (batch) await transaction.tx.request().batch(batch);
-      if (!(await inbox.markProcessed(transaction, message)))
+      if (!(await inbox.markProcessed(transaction, message, { skippedKeys: skipped })))
         throw new Error('The mark found no leased row.');
       await transaction.commit();
     } finally {

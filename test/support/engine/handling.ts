@@ -1,14 +1,11 @@
 import { Deadline } from '../../../shared/core/deadline.ts';
-import type { Callback } from '../../../shared/inbox/attempt/call.ts';
+import type { Callback } from '../../../shared/inbox/attempt/work.ts';
 import type { FullInboxStore } from '../../../shared/inbox/store/store.ts';
-import {
-  type HandleOptions,
-  type HandlingReport,
-  handleDue,
-} from '../../../shared/inbox/worker/handle-due.ts';
+import type { HandlingReport } from '../../../shared/inbox/worker/handle-due.ts';
 import type { HandlerContextOf } from '../../../shared/lambda/transaction/bound-handler.ts';
 import type { AddResult, Message, NewMessage } from '../../../shared/message/message.ts';
 import type { Transaction } from '../../../shared/transaction/transaction.ts';
+import { type HandleOptions, handleTypes } from '../handle-types.ts';
 import type { EngineDatabase, TestTx } from './test-engine.ts';
 
 /** The outbox as a handler gets it. */
@@ -50,7 +47,7 @@ export function handlingOn(db: EngineDatabase): Handling {
     handlerOf:
       (store) =>
       async <Payload>(handler: TestHandler<Payload>, options: Options<Payload> = {}) =>
-        await handleDue<Payload, TestTx>({
+        await handleTypes<Payload, TestTx>({
           store,
           messageType: 'order.placed',
           handler: bind(handler),

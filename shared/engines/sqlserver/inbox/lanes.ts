@@ -1,3 +1,4 @@
+import type { OnOwners } from '../../../core/owners.ts';
 import { storable } from '../../../core/text.ts';
 import { isTrue, numberOrUndefined } from '../../../core/values.ts';
 import type { Written } from '../../../inbox/store/settle.ts';
@@ -52,14 +53,19 @@ WHERE [LaneDigest] = ${digest};`;
 export const policyChanged = `[BlocksKeysSinceUtc] > DATEADD(hour, -1, ${now})`;
 
 /** `ClaimStatements.noteClaim`. */
-export async function noteClaim(database: Database, names: Names, request: ClaimRequest): Promise<boolean> {
+export async function noteClaim(
+  database: Database,
+  names: Names,
+  request: ClaimRequest,
+  onOwners?: OnOwners,
+): Promise<boolean> {
   const text = `${createLane(names)}
 ${noteAgain(names, lane, '@p4', '@p5')}${recordOwner(names.inboxLanes, `l.[LaneDigest] = ${lane}`, 6)}
 SELECT CASE WHEN ${policyChanged} THEN 1 ELSE 0 END AS [recent], [MessageType] AS [lane], [Owners] AS [owners]
 FROM ${names.inboxLanes} WHERE [LaneDigest] = ${lane};`;
   const values = [...policyValues(request), request.rate !== undefined, ...ownerValues(request.owner)];
   const { rows } = await retried(() => database.query(text, values));
-  request.owner?.meet?.(rows);
+  onOwners?.(rows);
   return isTrue(rows[0]?.['recent']);
 }
 

@@ -1,7 +1,7 @@
 import type { SqlExecutor } from '../../../core/executor.ts';
 import type { DriverRow } from '../../../core/values.ts';
 import { type KeyLease, keyLeasesOf } from '../../../inbox/store/keys.ts';
-import type { EngineMark, IfLocked, MarkOptions } from '../../../inbox/store/mark.ts';
+import type { EngineMark, EngineMarkOptions, IfLocked } from '../../../inbox/store/mark.ts';
 import { type FailureRow, KEPT_ATTEMPTS, type Write } from '../../../inbox/store/settle.ts';
 import type { ClaimedInboxMessage } from '../../../inbox/store/store.ts';
 import { digestOf } from '../digest.ts';
@@ -32,7 +32,7 @@ export async function markProcessed(
   executor: SqlExecutor,
   names: Names,
   messages: readonly ClaimedInboxMessage[],
-  options: MarkOptions,
+  options: EngineMarkOptions,
 ): Promise<EngineMark | undefined> {
   const [only] = messages.length === 1 ? messages : [];
   const keys = keyLeasesOf(messages);
@@ -67,7 +67,7 @@ async function markOne(
   executor: SqlExecutor,
   names: Names,
   { consumer, source, partitionKey, rowId, lockToken }: ClaimedInboxMessage,
-  { ifLocked, runMs }: MarkOptions,
+  { ifLocked, runMs }: EngineMarkOptions,
 ): Promise<DriverRow | undefined> {
   const token = 'CONVERT(UNIQUEIDENTIFIER, @p2)';
   const mark = (output: string): string => `

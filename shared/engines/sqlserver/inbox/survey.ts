@@ -22,7 +22,6 @@ export function surveyStatements(database: Database, names: Names): SurveyStatem
       const owner = types[0]?.owner;
       const values = [JSON.stringify(lanes), consumer, ...ownerValues(owner)];
       const { rows } = await retried(() => database.query(recordClaims(names), values));
-      owner?.meet?.(rows);
       return rows;
     },
     async survey(consumer, messageTypes) {

@@ -1,5 +1,5 @@
 import { defaults } from '../../../core/defaults.ts';
-import type { Owner } from '../../../core/owners.ts';
+import type { OnOwners, Owner } from '../../../core/owners.ts';
 import type { OutboxLanes } from '../../../outbox/store/on-engine.ts';
 import { laneSurvey } from '../../../outbox/store/rows.ts';
 import type { Database } from '../driver/database.ts';
@@ -188,10 +188,10 @@ export function outboxLanes(database: Database, names: Names): OutboxLanes {
       await database.query(releaseSql(names), leaseValues(lease));
     },
 
-    async recordCycle(destinations, servedSeconds, owner?: Owner) {
+    async recordCycle(destinations, servedSeconds, owner?: Owner, onOwners?: OnOwners) {
       const values = [JSON.stringify(destinations), servedSeconds * 1000, ...ownerValues(owner)];
       const { sets } = await database.query(recordCycleSql(names), values);
-      owner?.meet?.(sets.flat());
+      onOwners?.(sets.flat());
     },
   };
 }

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { Deadline } from '../../../core/deadline.ts';
+import type { OnOwners } from '../../../core/owners.ts';
 import type {
   ClaimedInboxMessage,
   ClaimRequest,
@@ -72,14 +73,14 @@ export class Allowance {
   }
 
   /** Claims as many of the requested messages as may start now. Undefined if none may. */
-  async claim({ limit, ...request }: ClaimRequest): Promise<ClaimResult | undefined> {
+  async claim({ limit, ...request }: ClaimRequest, onOwners?: OnOwners): Promise<ClaimResult | undefined> {
     try {
       this.#claiming = limit;
       await this.#sync();
       this.#granted = this.#option;
       this.#claiming = this.#granted;
       if (this.#granted === 0) return undefined;
-      const result = await this.#store.claim({ ...request, limit: this.#granted });
+      const result = await this.#store.claim({ ...request, limit: this.#granted }, onOwners);
       this.#claiming = 0;
       await this.#reserve(result.messages);
       return result;

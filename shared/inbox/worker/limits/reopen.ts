@@ -1,8 +1,8 @@
 import { limitsOf } from '../../../transaction/transaction.ts';
-import type { HandleOptions } from '../options.ts';
+import type { RunOptions } from '../options.ts';
 import type { Run } from '../run.ts';
 
-type Options = Pick<HandleOptions<unknown, unknown>, 'store' | 'keepLeased'>;
+type Options = Pick<RunOptions<unknown>, 'store' | 'keepLeased'>;
 
 const TRIAL_MS = 30_000;
 

@@ -8,10 +8,10 @@ import { afterAll, beforeEach, describe, expect, test } from 'vitest';
 import { Deadline } from '../../../../shared/core/deadline.ts';
 import { NotYet, Rejected, Throttled, Unavailable } from '../../../../shared/core/errors.ts';
 import { CAUSES } from '../../../../shared/inbox/attempt/causes.ts';
-import { handleDue } from '../../../../shared/inbox/worker/handle-due.ts';
 import { hang, stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { handlingOn } from '../../../support/engine/handling.ts';
+import { handleTypes } from '../../../support/handle-types.ts';
 import { inboxRow } from '../../../support/inbox-rows.ts';
 import { recorder } from '../../../support/recorder.ts';
 
@@ -184,7 +184,7 @@ async function handleOnce(ids: readonly string[], arrange, options = {}): Promis
   const claim = async (request) =>
     ++claims === 1 ? await db.inbox.claim(request) : { messages: [], alone: false, nextTypes: [] };
   const handler = (input, tools) => [input].flat().some(({ id }) => id === 'bad') && bad(tools);
-  const report = await handleDue({
+  const report = await handleTypes({
     store: { ...db.inbox, ...store, claim },
     messageType: 'order.placed',
     batched: ids.length > 1 || undefined,

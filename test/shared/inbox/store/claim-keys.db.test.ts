@@ -71,7 +71,7 @@ describe('a key that adds keep locked', () => {
     const { handlerOf, write } = handlingOn(db);
     const deadline = { remainingMs: () => ms } as Deadline;
     await handlerOf({ ...inbox, claim })(write, { deadline, marginMs: 0, leaseMs: 900_000 });
-    expect(claim).toHaveBeenCalledWith(expect.objectContaining({ waitMs }));
+    expect(claim.mock.calls[0][0]).toMatchObject({ waitMs });
   });
 
   it('is not claimed if its type was throttled before the wait', async () => {

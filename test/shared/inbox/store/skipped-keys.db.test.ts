@@ -2,12 +2,17 @@ import { afterAll, beforeEach, describe, expect, onTestFinished, test, vi } from
 import { Deadline } from '../../../../shared/core/deadline.ts';
 import { Rejected } from '../../../../shared/core/errors.ts';
 import type { FullInboxStore } from '../../../../shared/inbox/store/store.ts';
+import { inboxHandlerFor } from '../../../../shared/lambda/functions/inbox-handler.ts';
+import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { handlingOn } from '../../../support/engine/handling.ts';
+import { lambdaEngine } from '../../../support/engine/lambda.ts';
 import type { TestTx } from '../../../support/engine/test-engine.ts';
 import { claimRequest, inboxRow, limits } from '../../../support/inbox-rows.ts';
 import { until } from '../../../support/until.ts';
 
+Object.assign(process.env, { POWERTOOLS_LOG_LEVEL: 'SILENT', POWERTOOLS_METRICS_DISABLED: 'true' });
 const db = await engine.createDatabase();
 const { handlerOf } = handlingOn(db);
 afterAll(() => db.drop());
@@ -50,10 +55,15 @@ async function request() {
 
 describe("a handler's add to its own key", () => {
   const start = (handler: (add: (id: string) => Promise<unknown>) => Promise<unknown>) => {
-    const { inbox } = db.instance();
-    return handlerOf(inbox)(() => undefined, {
-      handler: (_, { transaction }) => handler((id) => inbox.add(transaction, [keyed(id, 'order.paid')])),
-    });
+    const settings = readSettings({ RELAYBOX_DATABASE_URL: db.url });
+    onTestFinished(closeConnections);
+    const message = (id: string) => {
+      const { source, partitionKey } = keyed(id);
+      return { source, id, partitionKey, messageType: 'order.paid', payload: 1 };
+    };
+    return inboxHandlerFor(lambdaEngine)({ messageType: 'order.placed', settings }, async (_, { inbox }) => {
+      await handler((id) => inbox.add(message(id)));
+    })({});
   };
 
   beforeEach(async () => void (await db.inbox.ingest([keyed('a1')])));
@@ -125,7 +135,7 @@ describe('a mark that finds its key locked', () => {
           destroy,
         };
       },
-      commitProcessed: ({ inner }, messages) => inbox.commitProcessed?.(inner, messages),
+      commitProcessed: ({ inner }, ...rest) => inbox.commitProcessed?.(inner, ...rest),
     };
     const run = handlerOf(store)(add);
     await reaches(2);

@@ -8,7 +8,6 @@ import {
   Throttled,
   Unavailable,
 } from '../../../../shared/core/errors.ts';
-import { handleDue } from '../../../../shared/inbox/worker/handle-due.ts';
 import { inboxBatchHandlerFor } from '../../../../shared/lambda/functions/inbox-batch-handler.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
@@ -18,6 +17,7 @@ import { engine } from '../../../support/engine/engine.ts';
 import { handlingOn } from '../../../support/engine/handling.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
 import { not } from '../../../support/engine/values.ts';
+import { handleTypes } from '../../../support/handle-types.ts';
 import { inboxRow } from '../../../support/inbox-rows.ts';
 import { until } from '../../../support/until.ts';
 
@@ -213,7 +213,7 @@ describe('a bad message fails alone', () => {
     const options = { ...defaults, store: db.inbox, maxRetries: 0, deadline, marginMs: 0 };
     for (let runs = 0; runs < 3; runs++) {
       leftMs = 60_000;
-      await handleDue({
+      await handleTypes({
         ...options,
         batched: true,
         handler: bind(handler),
@@ -242,9 +242,9 @@ describe('a bad message fails alone', () => {
       batched: true,
       handler: handlingOn(db).bind(handler),
     };
-    await handleDue(options);
+    await handleTypes(options);
     leftMs = 60_000;
-    await handleDue(options);
+    await handleTypes(options);
     expect(batches).toEqual([3, 1, 1, 1]);
   });
 });

@@ -10,7 +10,8 @@ import { execute } from '../../../../../shared/engines/postgres/driver/execute.t
 import { postgresInboxStore } from '../../../../../shared/engines/postgres/inbox/store.ts';
 import { postgresNames } from '../../../../../shared/engines/postgres/names.ts';
 import { migrate } from '../../../../../shared/engines/postgres/schema/migrate.ts';
-import { commit, transact } from '../../../../../shared/inbox/attempt/attempt.ts';
+import { attempt } from '../../../../../shared/inbox/attempt/attempt.ts';
+import { commit } from '../../../../../shared/inbox/attempt/work.ts';
 import { ingest } from '../../../../../shared/inbox/sqs/ingest.ts';
 import { cli } from '../../../../support/cli.ts';
 import { createDatabase } from '../../../../support/database.ts';
@@ -96,14 +97,11 @@ describe('in any server language', () => {
     await holder.query('BEGIN; UPDATE things SET parent = 1 WHERE id = 0');
     const store = postgresInboxStore(open(), db.tables);
     const signal = new AbortController().signal;
-    const end = await transact(
-      { store, limitMs: 20_000, fullTime: true, signal, drainMs: 1 },
-      async ({ begin }) => {
-        const transaction = await begin();
-        await transaction.tx.query(statement);
-        return commit(transaction, undefined);
-      },
-    );
+    const work = {
+      open: () => ({ context: { headers: {} }, run: ({ transaction }) => transaction.tx.query(statement) }),
+      mark: (transaction) => commit(transaction, undefined),
+    };
+    const end = await attempt(work, { store, limitMs: 20_000, fullTime: true, signal, drainMs: 1 });
     await holder.query('ROLLBACK');
     holder.release();
     expect(end).toMatchObject({
