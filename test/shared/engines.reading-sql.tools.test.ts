@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { outlineOf } from '../../shared/engines/postgres/driver/tx/outline.ts';
 import { settingChanges } from '../../shared/engines/postgres/driver/tx/setting-changes.ts';
-import { tokens } from '../../shared/engines/postgres/driver/tx/tokens.ts';
+import { tokens } from '../../shared/engines/postgres/tokens.ts';
 import { readSql } from '../support/read-sql.ts';
 import { callsOf, growthOf } from '../support/work.ts';
 

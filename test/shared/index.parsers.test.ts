@@ -9,7 +9,7 @@ import { resolveSettings } from '../../shared/engines/postgres/driver/connection
 import * as postgres from '../../shared/engines/postgres/driver/tx/control.ts';
 import { outlineOf } from '../../shared/engines/postgres/driver/tx/outline.ts';
 import { settingChanges } from '../../shared/engines/postgres/driver/tx/setting-changes.ts';
-import { tokens } from '../../shared/engines/postgres/driver/tx/tokens.ts';
+import { tokens } from '../../shared/engines/postgres/tokens.ts';
 import { resolveSettings as resolveSqlServer } from '../../shared/engines/sqlserver/driver/connection-settings.ts';
 import * as sqlServer from '../../shared/engines/sqlserver/driver/tx/control.ts';
 import { readRecord } from '../../shared/message/envelope/read.ts';

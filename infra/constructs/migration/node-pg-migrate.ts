@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { firstTokens } from '../../../shared/engines/postgres/driver/tx/tokens.ts';
+import { firstTokens } from '../../../shared/engines/postgres/tokens.ts';
 import { verdictsOn } from '../../../shared/migrations/read/down-files.ts';
 import { filesIn } from '../../../shared/migrations/read/files.ts';
 import { isSql } from '../../../shared/migrations/read/names.ts';

@@ -1,6 +1,7 @@
 /** A concurrent build that fails leaves an invalid index behind, which `IF NOT EXISTS` would then accept. */
-import { firstTokens, symbolOf, wordOf } from '../../engines/postgres/driver/tx/tokens.ts';
+
 import { quoted } from '../../engines/postgres/names.ts';
+import { firstTokens, symbolOf, wordOf } from '../../engines/postgres/tokens.ts';
 import { headOf } from '../folder/statements.ts';
 import type { IndexBuild } from './record.ts';
 import type { Send } from './sessions.ts';

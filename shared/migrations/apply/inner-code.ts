@@ -1,6 +1,6 @@
 /** A block or a routine can commit, or set a `lock_timeout`, while it runs. No other session sees that, so its text must tell. */
 import { timeoutMs } from '../../engines/postgres/driver/given-up.ts';
-import { skim, tokens } from '../../engines/postgres/driver/tx/tokens.ts';
+import { skim, tokens } from '../../engines/postgres/tokens.ts';
 import { isBlock } from './block.ts';
 import type { Send } from './sessions.ts';
 

@@ -1,5 +1,5 @@
 /** Reduces a statement to its words, and reads the names among them. */
-import { type Token, tokens } from '../../engines/postgres/driver/tx/tokens.ts';
+import { type Token, tokens } from '../../engines/postgres/tokens.ts';
 
 export interface QualifiedName {
   /** Undefined if the search path decides. */

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { ConfigurationError } from '../../core/errors.ts';
 import { linesOf } from '../../core/outside-text.ts';
-import { firstTokens, skim, symbolOf, tokens, wordOf } from '../../engines/postgres/driver/tx/tokens.ts';
+import { firstTokens, skim, symbolOf, tokens, wordOf } from '../../engines/postgres/tokens.ts';
 import { controlOf } from '../read/blocks.ts';
 import { asksForCommits, psql, statementsOf } from '../read/psql.ts';
 import { type Step, stepsOf } from '../read/script.ts';

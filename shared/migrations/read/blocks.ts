@@ -2,7 +2,7 @@
  * Finds where a script for psql must be cut, so that its own transactions undo only what they contain. Within one call,
  * a BEGIN takes in the statements before it, and a ROLLBACK without a BEGIN undoes them.
  */
-import { firstTokens, wordOf } from '../../engines/postgres/driver/tx/tokens.ts';
+import { firstTokens, wordOf } from '../../engines/postgres/tokens.ts';
 import type { Step } from './script.ts';
 
 export interface Blocks {
