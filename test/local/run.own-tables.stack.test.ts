@@ -109,7 +109,7 @@ test("a bad file ends the start with the database's error", async () => {
   expect(output.text).toContain('type "no_such_type" does not exist');
 });
 
-test('a stack with the pasted function moves to the folder by the upgrade notes, and keeps its rows', async () => {
+test('a stack with the pasted function moves to the folder by the recipe, and keeps its rows', async () => {
   const folder = startProject();
   const synthWith = (file: string, call: string) => {
     const stack = readFileSync(`${folder}/lib/shop-stack.ts`, 'utf8');
@@ -126,7 +126,11 @@ test('a stack with the pasted function moves to the folder by the upgrade notes,
 
   await synthWith(
     'moved',
-    String(/relaybox\.addMigration\([^`]*baseline[^`]*/.exec(readFileSync('docs/upgrade-notes.md', 'utf8'))),
+    String(
+      /relaybox\.addMigration\([^`]*baseline[^`]*/.exec(
+        readFileSync('docs/recipes/migration-functions.md', 'utf8'),
+      ),
+    ),
   );
   await says(/Reloaded/);
   expect(await rows('SELECT o.id, m.name FROM orders AS o, relaybox_migrations AS m')).toEqual([

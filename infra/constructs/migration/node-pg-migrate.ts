@@ -14,7 +14,8 @@ import { upHalfOf } from '../../../shared/migrations/tools/node-pg-migrate.ts';
 import { ownCodeOf } from '../bundling/bundler.ts';
 
 const FILTER = /\b(?:ignorePattern|useGlob|migrationLoaderStrategies|readdir|glob)|[{,]file[:,}]/;
-const MOVE = 'Or let Relaybox apply the folder: docs/upgrade.md#move-from-node-pg-migrate-to-the-folder';
+const MOVE =
+  'Or let Relaybox apply the folder: docs/recipes/migration-functions.md#move-from-node-pg-migrate-to-a-folder';
 /** Reads only the markers of a script. */
 const MARKERS: ScriptSyntax = { ...psql, command: /(?!)/, finish: (steps) => steps.flatMap(statementsOf) };
 
