@@ -1,6 +1,6 @@
-import { locksSession } from '../../shared/engines/postgres/driver/session-locks.ts';
 import * as control from '../../shared/engines/postgres/driver/tx/control.ts';
 import { outlineOf } from '../../shared/engines/postgres/driver/tx/outline.ts';
+import { sessionStateOf } from '../../shared/engines/postgres/driver/tx/session-state.ts';
 import * as settings from '../../shared/engines/postgres/driver/tx/setting-changes.ts';
 import { batchOf, controlOf } from '../../shared/engines/sqlserver/driver/tx/control.ts';
 
@@ -11,13 +11,9 @@ export const readSql = {
     return [
       control.controlOf(sql) && control.loneControl(sql),
       control.savepointParts(sql)?.map(({ savepoint }) => savepoint),
-      control.rollsBackAndChains(sql),
       control.mayOnlyRead(sql),
-      locksSession(sql),
       settings.settingChanges(sql),
-      settings.setsOnlyLocally(sql),
-      settings.resetsDurability(sql),
-      settings.setsSessionInBlock(sql),
+      sessionStateOf(sql),
     ];
   },
   sqlserver: (text: string): unknown[] => [controlOf(text), batchOf(text)],

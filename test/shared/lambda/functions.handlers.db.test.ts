@@ -16,6 +16,7 @@ import { operatingOn } from '../../support/engine/operations.ts';
 import type { Sql, TestTx } from '../../support/engine/test-engine.ts';
 import { errorWith } from '../../support/errors.ts';
 import { tcpProxy } from '../../support/tcp-proxy.ts';
+import { sendUnseen } from '../../support/unseen-ending.ts';
 import { until } from '../../support/until.ts';
 
 const inboxHandler = inboxHandlerFor(lambdaEngine);
@@ -215,29 +216,32 @@ describe('inboxHandler', () => {
       'a COMMIT and an error',
       { postgres: `${own}; COMMIT; SELECT no_such()`, sqlserver: `${own}; COMMIT; SELECT 1 FROM dbo.NoSuch` },
     ],
-  ])('a handler that ends its transaction by %s goes no further, and is not tried again', async (_, text) => {
-    await store(record('a'), record('b'));
-    const seen: unknown[] = [];
-    const handler = inboxHandler(
-      { messageType: 'order.placed', retry: { firstSeconds: 0, maxSeconds: 0 }, settings },
-      async (message, { tx, outbox }) => {
-        await effect(tx, message.id);
-        await db.sqlWithin(tx, message.id === 'a' ? text : savepoint).catch((error) => seen.push(error));
-        await effect(tx, 'after').catch((error) => seen.push(error));
-        await outbox
-          .add({ destination: 'events', messageType: 'x', payload: 1 })
-          .catch((error) => seen.push(error));
-      },
-    );
-    await handler({}, context());
-    expect(await inbox()).toMatchObject([
-      { id: 'a', state: 3, error: expect.stringContaining('prematurely') },
-      { id: 'b', state: 2 },
-    ]);
-    expect(seen.map((error) => (error as Error).name)).toEqual(Array(3).fill('TransactionError'));
-    expect((await effects()).sort()).toEqual(['a', 'after', 'b', 'own']);
-    expect(await db.count('outbox')).toBe(1);
-  });
+  ])(
+    'a handler that ends its transaction unseen, by %s, goes no further, and is not tried again',
+    async (_, text) => {
+      await store(record('a'), record('b'));
+      const seen: unknown[] = [];
+      const handler = inboxHandler(
+        { messageType: 'order.placed', retry: { firstSeconds: 0, maxSeconds: 0 }, settings },
+        async (message, { tx, outbox }) => {
+          await effect(tx, message.id);
+          await sendUnseen(db, tx, message.id === 'a' ? text : savepoint).catch((error) => seen.push(error));
+          await effect(tx, 'after').catch((error) => seen.push(error));
+          await outbox
+            .add({ destination: 'events', messageType: 'x', payload: 1 })
+            .catch((error) => seen.push(error));
+        },
+      );
+      await handler({}, context());
+      expect(await inbox()).toMatchObject([
+        { id: 'a', state: 3, error: expect.stringContaining('prematurely') },
+        { id: 'b', state: 2 },
+      ]);
+      expect(seen.map((error) => (error as Error).name)).toEqual(Array(3).fill('TransactionError'));
+      expect((await effects()).sort()).toEqual(['a', 'after', 'b', 'own']);
+      expect(await db.count('outbox')).toBe(1);
+    },
+  );
 
   it('a handler that ended its transaction itself and then throws, or hangs, is not tried again either', async () => {
     await store(record('throws'), record('hangs'));
@@ -246,7 +250,7 @@ describe('inboxHandler', () => {
       { messageType: 'order.placed', retry: { firstSeconds: 0, maxSeconds: 0 }, settings },
       async (message, { tx }) => {
         const text = `INSERT INTO effects (id) VALUES ('${message.id}'); COMMIT`;
-        await db.sqlWithin(tx, { postgres: text, sqlserver: text }).catch(() => undefined);
+        await sendUnseen(db, tx, { postgres: text, sqlserver: text }).catch(() => undefined);
         if (message.id === 'throws') throw new Error('oops');
         await until(() => db.count('inbox', { state: 3 }), Boolean);
         skip(19_000);
@@ -256,6 +260,35 @@ describe('inboxHandler', () => {
     await handler({}, context());
     expect(await inbox()).toMatchObject([{ state: 3 }, { state: 3 }]);
     expect((await effects()).sort()).toEqual(['hangs', 'throws']);
+  });
+
+  it('a text with a COMMIT is not sent, and its message is Failed at once, whatever the handler does next', async () => {
+    const reactions = ['rethrows', 'returns', 'throws another', 'hangs'];
+    await store(...reactions.map((id) => record(id)));
+    const skip = stopClock();
+    const runs: string[] = [];
+    const handler = inboxHandler(
+      { messageType: 'order.placed', retry: { firstSeconds: 0, maxSeconds: 0 }, settings },
+      async ({ id }, { tx }) => {
+        runs.push(id);
+        await effect(tx, id);
+        const text = "INSERT INTO effects (id) VALUES ('own'); COMMIT; SELECT 1 AS n";
+        const refusal = await db.sqlWithin(tx, { postgres: text, sqlserver: text }).catch((error) => error);
+        if (id === 'rethrows') throw refusal;
+        if (id === 'throws another') throw new RetryAfter(0);
+        if (id === 'returns') return;
+        await until(
+          () => db.count('inbox', { state: 3 }),
+          (failed) => failed === 3,
+        );
+        skip(19_000);
+        await hang();
+      },
+    );
+    await handler({}, context());
+    const failed = { state: 3, error: expect.stringContaining('COMMIT was refused') };
+    expect(await inbox()).toMatchObject(Array(4).fill(failed));
+    expect([runs.toSorted(), await effects()]).toEqual([reactions.toSorted(), []]);
   });
 
   it('releases what it cannot finish in time, and continues at the next wake', async () => {

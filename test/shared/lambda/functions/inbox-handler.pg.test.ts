@@ -69,23 +69,26 @@ describe('inboxHandler on PostgreSQL', () => {
     "INSERT INTO effects (what) VALUES ('own'); ROLLBACK",
     'SELECT 1; ROLLBACK; BEGIN',
     'SELECT 1; ROLLBACK AND CHAIN',
-  ])('a handler that ends its transaction by %j goes no further, and is not tried again', async (text) => {
-    await store(record('a'));
-    const seen: unknown[] = [];
-    const handler = inboxHandler(
-      { messageType: 'order.placed', retry: { firstSeconds: 0, maxSeconds: 0 }, settings },
-      async (message, { tx }) => {
-        await effect(tx, message.id);
-        await tx.query(text).catch((error) => seen.push(error));
-        await effect(tx, 'after').catch((error) => seen.push(error));
-      },
-    );
-    await handler({}, context());
-    const { rows } = await pool.query('SELECT state, last_error FROM inbox_messages');
-    expect(rows).toEqual([{ state: 3, last_error: expect.stringContaining('was ended prematurely by') }]);
-    expect(seen.map((error) => (error as Error).name)).toEqual(Array(2).fill('TransactionError'));
-    expect(await effects()).toEqual([]);
-  });
+  ])(
+    'a handler that would end its transaction by %j goes no further, and is not tried again',
+    async (text) => {
+      await store(record('a'));
+      const seen: unknown[] = [];
+      const handler = inboxHandler(
+        { messageType: 'order.placed', retry: { firstSeconds: 0, maxSeconds: 0 }, settings },
+        async (message, { tx }) => {
+          await effect(tx, message.id);
+          await tx.query(text).catch((error) => seen.push(error));
+          await effect(tx, 'after').catch((error) => seen.push(error));
+        },
+      );
+      await handler({}, context());
+      const { rows } = await pool.query('SELECT state, last_error FROM inbox_messages');
+      expect(rows).toEqual([{ state: 3, last_error: expect.stringContaining('ROLLBACK was refused') }]);
+      expect(seen.map((error) => (error as Error).name)).toEqual(Array(2).fill('TransactionError'));
+      expect(await effects()).toEqual([]);
+    },
+  );
 
   it('gives the handler its schema’s output', async () => {
     await store(record('a', '{"orderId":"1","at":"2026-11-30T00:00:00.000Z"}'));

@@ -15,6 +15,7 @@ import { engine } from '../../../support/engine/engine.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
 import type { Sql, TestTx } from '../../../support/engine/test-engine.ts';
 import { errorWith } from '../../../support/errors.ts';
+import { sendUnseen } from '../../../support/unseen-ending.ts';
 
 const transactional = transactionalFor(lambdaEngine);
 const db = await engine.createDatabase();
@@ -195,7 +196,7 @@ describe('atomic: a handler behind transactional()', () => {
   });
 });
 
-describe('a text of several commands that ends the transaction', () => {
+describe('a text of several commands that ends the transaction unseen', () => {
   const own = "INSERT INTO effects (id) VALUES ('own')";
   it.each<[string, Sql]>([
     ['by COMMIT', { postgres: `${own}; COMMIT`, sqlserver: `${own}; COMMIT` }],
@@ -207,7 +208,7 @@ describe('a text of several commands that ends the transaction', () => {
     const refusing = middy()
       .use(ours())
       .handler(async (_event, { relaybox: { tx } }) => {
-        await db.sqlWithin(tx, text).catch(() => undefined);
+        await sendUnseen(db, tx, text).catch(() => undefined);
         return { statusCode: 400 };
       });
     await expect(refusing({}, contextOf())).rejects.toThrow(errorWith('RELAYBOX_TRANSACTION', 'prematurely'));
@@ -215,7 +216,7 @@ describe('a text of several commands that ends the transaction', () => {
     const handler = middy()
       .use(ours())
       .handler(async (_event, { relaybox: { tx, outbox } }) => {
-        await db.sqlWithin(tx, text).catch(() => undefined);
+        await sendUnseen(db, tx, text).catch(() => undefined);
         await order(tx, 'late').catch(() => undefined);
         await outbox.add(message).catch(() => undefined);
       });

@@ -98,7 +98,7 @@ describe('transactional() on PostgreSQL', () => {
           await outbox.add(message).catch(() => undefined);
         });
       await expect(handler({}, contextOf())).rejects.toThrow(
-        errorWith('RELAYBOX_TRANSACTION', 'prematurely'),
+        errorWith('RELAYBOX_TRANSACTION', 'ROLLBACK was refused'),
       );
       await noneInTransaction();
       expect(await orders()).toEqual([]);

@@ -14,11 +14,36 @@ const WRITES =
 /** Ways to give the session a tenant or another user. */
 const SETS = /\b(?:sp_set_session_context|set\s+context_info|exec(?:ute)?\s+as|setuser|sp_setapprole)\b/i;
 
+/** A batch that only stores its code. */
+const DEFINITION = /^[\s;]*(?:create\s+(?:or\s+alter\s+)?|alter\s+)(?:proc(?:edure)?|trigger)\b/i;
+/** T-SQL needs no semicolons, but these words are reserved. The pattern matches quoted names too, to pass over them. */
+const KEYWORDS =
+  /"[^"]*"?|\[[^\]]*(?:\]\][^\]]*)*\]?|(?<![\p{L}\d_@#$.])(?:(begin)\s+(?:distributed\s+)?tran(?:saction)?|(commit|rollback(?!\s+tran(?:saction)?\s+[^\s;])|if|catch|goto))(?![\p{L}\d_@#$])/giu;
+
+/** What a batch does to the transaction that it runs in. `alone` is true if it does nothing else. */
 export function controlOf(text: string): { readonly control: Control; readonly alone: boolean } | undefined {
   const code = codeOf(text);
   const match = CONTROL.exec(code);
-  if (!match) return undefined;
-  return { control: (match[1] ?? match[2])?.toLowerCase() as Control, alone: match[0] === code };
+  if (match) return { control: (match[1] ?? match[2])?.toLowerCase() as Control, alone: match[0] === code };
+  const control = DEFINITION.test(code) ? undefined : laterEnding(code);
+  return control && { control, alone: false };
+}
+
+/**
+ * A COMMIT after the batch's own BEGIN TRANSACTION ends only that nested one. A ROLLBACK after a condition is the usual
+ * way to handle an error, and commits nothing. If it runs, the transaction's watch sees that.
+ */
+function laterEnding(code: string): Control | undefined {
+  let begun = false;
+  let conditional = false;
+  for (const [, begin, other] of code.matchAll(KEYWORDS)) {
+    const word = (begin ?? other)?.toLowerCase();
+    if (word === 'commit' && !begun) return word;
+    if (word === 'rollback' && !conditional) return word;
+    begun ||= word === 'begin';
+    conditional ||= word === 'if' || word === 'catch' || word === 'goto';
+  }
+  return undefined;
 }
 
 interface Savepoint {

@@ -3,11 +3,9 @@ import { trace } from '@opentelemetry/api';
 import { BasicTracerProvider } from '@opentelemetry/sdk-trace-base';
 import pg from 'pg';
 import { afterAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { watchOf } from '../../../../../shared/engines/postgres/driver/connection.ts';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import { execute } from '../../../../../shared/engines/postgres/driver/execute.ts';
 import { isWrapped } from '../../../../../shared/engines/postgres/driver/internals.ts';
-import { outlineOf } from '../../../../../shared/engines/postgres/driver/tx/outline.ts';
 import { chainProxy, upToCommit } from '../../../../support/chain.ts';
 import { stopClock } from '../../../../support/clock.ts';
 import { createEmptyDatabase, urlAs } from '../../../../support/database.ts';
@@ -98,6 +96,17 @@ test("a job that has committed can neither send to the next one's transaction no
   expect(await effects()).toEqual([1, 2]);
 });
 
+test("the rollback of a BEGIN that no job took brings back nothing of the last job's session", async () => {
+  const { database, proxy, begin, finish } = await worker({ max: 1 });
+  const first = await begin();
+  await first.tx.query("SET work_mem = '77kB'; CREATE TEMP TABLE staging (n int)");
+  await finish(first, 1);
+  const { rows } = await database.query(
+    "SELECT current_setting('work_mem') = '77kB' AS set, to_regclass('staging')",
+  );
+  expect([proxy.chained(), proxy.rollbacks(), rows]).toEqual([1, 1, [{ set: false, to_regclass: null }]]);
+});
+
 describe('no BEGIN is sent ahead', () => {
   test('for more jobs than are waiting', async () => {
     const { proxy, backlog, begin, finish } = await worker({ max: 3 });
@@ -127,18 +136,6 @@ describe('no BEGIN is sent ahead', () => {
     trace.setGlobalTracerProvider(new BasicTracerProvider());
     onTestFinished(() => trace.disable());
     await job();
-    expect(proxy.chained()).toBe(0);
-  });
-
-  test('after a job that has changed a setting of the session', async () => {
-    const { proxy, begin, finish } = await worker();
-    const first = await begin();
-    const text = "SET work_mem = '77kB'";
-    await watchOf(first.tx)?.query({ text }, outlineOf(text));
-    await finish(first, 1);
-    const second = await begin();
-    expect((await second.tx.query('SHOW work_mem')).rows).not.toEqual([{ work_mem: '77kB' }]);
-    await second.rollback();
     expect(proxy.chained()).toBe(0);
   });
 

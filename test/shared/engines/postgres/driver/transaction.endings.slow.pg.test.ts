@@ -15,6 +15,7 @@ import { hang, stopClock } from '../../../../support/clock.ts';
 import { postgres } from '../../../../support/engine/postgres.ts';
 import { order, settingsAt } from '../../../../support/engine/tour.ts';
 import { inboxRow } from '../../../../support/inbox-rows.ts';
+import { OLD_STRINGS, unseen } from '../../../../support/unseen-ending.ts';
 import { until } from '../../../../support/until.ts';
 
 const numRuns = Number(process.env['RELAYBOX_TEST_PROGRAMS'] ?? 60);
@@ -46,7 +47,37 @@ const ENTRIES = {
 
 const PRODUCERS = ['withTransaction', 'transactional()'];
 
-/** What "Session state" in docs/special-cases.md promises to undo. */
+/** Each is a statement of PL/pgSQL. */
+const STATES = [
+  'SET search_path = acme, public',
+  'SET ROLE pg_monitor',
+  "PERFORM set_config('app.tenant', 'acme', false)",
+  "UPDATE pg_settings SET setting = '7MB' WHERE name = 'work_mem'",
+  'CREATE TEMP TABLE IF NOT EXISTS staging (n int)',
+  "EXECUTE format('DECLARE %I CURSOR WITH HOLD FOR SELECT 1', gen_random_uuid())",
+  'LISTEN news',
+  'PERFORM pg_advisory_lock_shared(7)',
+  "PERFORM nextval('public.numbers')",
+];
+
+/** Ways to make a state that no reader of the text can see. The trigger fires at the COMMIT. */
+const hiddenIn = (n: number) => [
+  `SELECT public.f${n}()`,
+  `CALL public.p${n}()`,
+  `INSERT INTO public.t${n} DEFAULT VALUES`,
+];
+const routines = STATES.map(
+  (state, n) => `CREATE FUNCTION f${n}() RETURNS void LANGUAGE plpgsql AS $$ BEGIN ${state}; END $$;
+    CREATE PROCEDURE p${n}() LANGUAGE plpgsql AS $$ BEGIN ${state}; END $$;
+    CREATE FUNCTION g${n}() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN ${state}; RETURN NULL; END $$;
+    CREATE TABLE t${n} (); GRANT INSERT ON t${n} TO PUBLIC;
+    CREATE CONSTRAINT TRIGGER t AFTER INSERT ON t${n} INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION g${n}()`,
+);
+const NUMBERS = `CREATE SEQUENCE numbers; GRANT ALL ON numbers TO PUBLIC;
+  CREATE FUNCTION last_number() RETURNS bigint LANGUAGE plpgsql AS $$ BEGIN RETURN currval('public.numbers');
+  EXCEPTION WHEN object_not_in_prerequisite_state THEN RETURN NULL; END $$`;
+await db.sql({ postgres: [NUMBERS, ...routines].join(';'), sqlserver: '' });
+
 const CHANGES = [
   'SET search_path = acme, public',
   'SET LOCAL search_path = acme, public',
@@ -61,6 +92,7 @@ const CHANGES = [
   "DO $$ BEGIN SET work_mem = '7MB'; END $$",
   "DO $$ BEGIN EXECUTE 'SET work_mem = ''7MB'''; END $$",
   "DO $$ BEGIN PERFORM set_config('app.tenant', 'acme', false); END $$",
+  ...STATES.flatMap((_, n) => hiddenIn(n)),
 ];
 
 const submit = (tx, text: string) =>
@@ -80,9 +112,16 @@ const SLOW_START = "DO $$ BEGIN RAISE NOTICE 'started'; END $$; SELECT pg_sleep(
 
 /** Throws while the server runs a script that commits. */
 async function throwBeside(send, tx, script: string): Promise<never> {
+  await tx.query(OLD_STRINGS);
   const started = new Promise((resolve) => tx.once('notice', resolve));
-  await Promise.race([started, send(tx, `${SLOW_START}; ${script}; COMMIT`).catch(ignore)]);
+  await Promise.race([started, send(tx, `${SLOW_START}; ${script}; ${unseen('COMMIT')}`).catch(ignore)]);
   return await fail();
+}
+
+/** `tx` would refuse an ending that it can see. */
+async function endUnseen(tx, script: string, ending: string, send = WAYS.query) {
+  await tx.query(OLD_STRINGS);
+  return await send(tx, `${script}; ${unseen(ending)}`);
 }
 
 /** `script` is a last change, which goes in the same text as the ending. */
@@ -93,12 +132,13 @@ const ENDINGS = {
   'a failed statement that is caught': (tx, script) => tx.query(`${script}; SELECT 1 / 0`).catch(ignore),
   "the server's timeout": (tx, script) =>
     tx.query(`${script}; SET LOCAL statement_timeout = 1; SELECT pg_sleep(600)`),
-  'its own COMMIT': (tx, script) => tx.query(`${script}; COMMIT`),
-  'its own COMMIT, whose error is caught': (tx, script) => tx.query(`${script}; COMMIT`).catch(ignore),
-  'its own COMMIT, and a failed statement': (tx, script) => tx.query(`${script}; END; SELECT 1 / 0`),
-  'its own COMMIT, and a new transaction': (tx, script) => tx.query(`${script}; COMMIT AND CHAIN`),
-  'its own COMMIT in a query object': (tx, script) => submit(tx, `${script}; COMMIT`).then(fail),
-  'its own ROLLBACK before the change': (tx, script) => tx.query(`SELECT 1; ROLLBACK; ${script}`),
+  'a refused COMMIT': (tx, script) => tx.query(script).then(() => tx.query('SELECT 1; COMMIT').catch(ignore)),
+  'its own COMMIT': (tx, script) => endUnseen(tx, script, 'COMMIT'),
+  'its own COMMIT, whose error is caught': (tx, script) => endUnseen(tx, script, 'COMMIT').catch(ignore),
+  'its own COMMIT, and a failed statement': (tx, script) => endUnseen(tx, script, 'END; SELECT 1 / 0'),
+  'its own COMMIT, and a new transaction': (tx, script) => endUnseen(tx, script, 'COMMIT AND CHAIN'),
+  'its own COMMIT in a query object': (tx, script) => endUnseen(tx, script, 'COMMIT', submit).then(fail),
+  'its own ROLLBACK before a change': (tx, script) => endUnseen(tx, script, `ROLLBACK; ${CHANGES[0]}`),
   'a throw beside its own COMMIT': (tx, script) => throwBeside(WAYS.query, tx, script),
   'a throw beside its own COMMIT in a query object': (tx, script) => throwBeside(submit, tx, script),
   async 'a commit behind a statement that pg has given up on'(tx, script, skip) {
@@ -122,7 +162,9 @@ const ENDINGS = {
 const ORDINARY = ['throw', 'a failed statement', "the server's timeout"];
 
 /** Relaybox sets these three for each transaction, to the time that is left. */
-const SESSION = `SELECT current_user, session_user,
+const SESSION = `SELECT current_user, session_user, to_regclass('staging') AS temporary, public.last_number(),
+  ARRAY(SELECT name FROM pg_cursors) AS cursors, ARRAY(SELECT pg_listening_channels()) AS channels,
+  ARRAY(SELECT objid FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()) AS locks,
   coalesce(current_setting('app.tenant', true), '') AS tenant,
   (SELECT json_object_agg(name, setting) FROM pg_settings
    WHERE context = 'user' AND name NOT IN ('statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout')

@@ -123,20 +123,27 @@ describe.each(entries(db.url))('the transaction of $name', ({ run }) => {
     expect(await written()).toBe('');
   });
 
-  test.each<[string, boolean, unknown[]?]>([
-    ["SET LOCAL app.tenant = 'a'", false],
-    ["SELECT set_config('app.tenant', $1::text, TRUE)", false, ['a']],
-    ['SELECT set_config($1, $2, $3)', false, ['app.tenant', 'a', true]],
-    ['SELECT set_config($1, $2, $3)', true, ['app.tenant', 'a', false]],
-    ["SELECT set_config('app.a', ', true)', false), set_config('app.b', '', true)", true],
-    ["SET LOCAL app.a = 'a'; SET app.b = 'b'", true],
-    ["SET local.tenant = 'a'", true],
-    ["DO $$ BEGIN SET LOCAL app.a = 'a'; UPDATE orders SET id = id; END $$", false],
-  ])('after %s, resets the session: %s', async (text, reset, values) => {
-    const query = vi.spyOn(pg.Client.prototype, 'query');
-    expect(await run(({ tx }) => tx.query(text, values))).toBe(true);
-    expect(query.mock.calls.some(([sent]) => String(Object(sent).text ?? sent).includes('RESET ALL'))).toBe(
-      reset,
-    );
+  test.each(['COMMIT', 'ROLLBACK'])('commits nothing after a caught %s without a BEGIN', async (end) => {
+    const work = (tx: PostgresTx) => insert(tx, 'a').then(() => tx.query(end).catch(() => undefined));
+    expect([await run(({ tx }) => work(tx)), await written()]).toEqual([false, '']);
+  });
+
+  test("commits after a caught ROLLBACK that follows a nested transaction's COMMIT", async () => {
+    const work = (tx: PostgresTx) =>
+      nested(tx, 'a', 'COMMIT').finally(() => tx.query('ROLLBACK').catch(() => undefined));
+    expect([await run(({ tx }) => work(tx)), await written()]).toEqual([true, 'a']);
+  });
+
+  test('commits nothing after a query object with a COMMIT', async () => {
+    const query = new pg.Query("INSERT INTO orders VALUES ('a'); COMMIT");
+    let refusal: unknown;
+    const committed = await run(async ({ tx }) => {
+      refusal = await new Promise((resolve) => tx.query(query).on('error', resolve).on('end', resolve));
+    });
+    expect([committed, await written(), String(refusal)]).toEqual([
+      false,
+      '',
+      expect.stringContaining('COMMIT was refused'),
+    ]);
   });
 });

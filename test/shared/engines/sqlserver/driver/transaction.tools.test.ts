@@ -267,7 +267,7 @@ describe("a session's application lock", () => {
     [[LOCK], 'rollback', true],
     [[LOCK, 'INSERT deadlocked'], 'rollback', true],
     [[LOCK, 'INSERT deadlocked'], 'commit', true],
-    [[LOCK], 'commit', false],
+    [[LOCK], 'commit', true],
     [["EXEC sp_getapplock 'a', 'Exclusive', 'Transaction'"], 'rollback', false],
     [["SELECT 'sp_getapplock'"], 'rollback', false],
   ] as const)('after %j and a %s, is freed by closing its connection: %s', async (texts, end, closed) => {

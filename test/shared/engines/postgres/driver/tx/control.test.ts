@@ -1,9 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { transactionClient } from '../../../../../../shared/engines/postgres/driver/tx/client.ts';
-import {
-  controlOf,
-  rollsBackAndChains,
-} from '../../../../../../shared/engines/postgres/driver/tx/control.ts';
+import { controlOf } from '../../../../../../shared/engines/postgres/driver/tx/control.ts';
 import { outlineOf } from '../../../../../../shared/engines/postgres/driver/tx/outline.ts';
 import { TransactionScope } from '../../../../../../shared/transaction/scope.ts';
 
@@ -24,6 +21,12 @@ describe('a statement that begins or ends a transaction', () => {
     ['ROLLBACK WORK', 'rollback'],
     ["rollback prepared 'x'", 'rollback'],
     [';/* a */;commit and chain', 'commit'],
+    ['INSERT INTO ledger VALUES (1); COMMIT; UPDATE totals SET n = 1', 'commit'],
+    ['SELECT 1; ROLLBACK /* all */ AND CHAIN', 'rollback'],
+    ['SELECT 1; BEGIN', 'begin'],
+    ['CREATE FUNCTION f() RETURNS int BEGIN ATOMIC SELECT 1; END; END', 'end'],
+    ['CREATE PROCEDURE p() BEGIN ATOMIC END; END', 'end'],
+    ['CREATE TABLE t AS SELECT begin atomic FROM u; COMMIT', 'commit'],
   ];
 
   test.each(controls)('is recognised in %j', (text, words) => {
@@ -60,19 +63,11 @@ describe('a statement that begins or ends a transaction', () => {
     'rollback work /* x */ to one',
     'rollback transaction to one',
     '"commit"',
+    "SELECT 1; INSERT INTO notes VALUES ('a; COMMIT; b'); -- ; COMMIT",
+    'CREATE FUNCTION f() RETURNS int BEGIN ATOMIC SELECT 1; SELECT CASE WHEN true THEN 2 END; END; SELECT f()',
     '(select 1)',
     '',
   ])('is not seen in %j', (text) => {
     expect(controlOf(outlineOf(text))).toBeUndefined();
   });
-});
-
-test.each([
-  ['SELECT 1; ROLLBACK /* all */ AND CHAIN', true],
-  ['SELECT 1; abort work and chain; SELECT 2', true],
-  ['SELECT 1; ROLLBACK AND NO CHAIN', false],
-  ["ROLLBACK TO SAVEPOINT a /*application='supply-chain'*/", false],
-  ['ROLLBACK TO chain', false],
-])('%s begins a new transaction: %s', (text, chains) => {
-  expect(rollsBackAndChains(outlineOf(text))).toBe(chains);
 });

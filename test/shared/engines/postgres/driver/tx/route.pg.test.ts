@@ -99,8 +99,8 @@ test('generated statements give the same results as on a plain client, and leave
   );
 });
 
-test('only a real ROLLBACK AND CHAIN ends the transaction', async () => {
+test('only a real ROLLBACK AND CHAIN is refused', async () => {
   const run = (text: string) => withTransaction(({ tx }) => tx.query(text), options);
   await run("SAVEPOINT a; ROLLBACK TO SAVEPOINT a /*application='supply-chain'*/");
-  await expect(run('SELECT 1; ROLLBACK /* all */ AND CHAIN')).rejects.toThrow(/by ROLLBACK AND CHAIN/);
+  await expect(run('SELECT 1; ROLLBACK /* all */ AND CHAIN')).rejects.toThrow(/ROLLBACK was refused/);
 });

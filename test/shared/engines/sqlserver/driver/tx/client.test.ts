@@ -68,6 +68,10 @@ describe('`tx` on SQL Server', () => {
     'ROLLBACK',
     '-- done\nCOMMIT;',
     '/* done */ ROLLBACK TRANSACTION;',
+    'INSERT INTO ledger VALUES (1) COMMIT UPDATE totals SET n = 1',
+    'UPDATE totals SET n = 1; IF @@ROWCOUNT = 1 COMMIT TRAN',
+    'SELECT 1; COMMIT; BEGIN TRANSACTION',
+    'INSERT INTO ledger VALUES (1); ROLLBACK; UPDATE totals SET n = 1',
   ])('refuses %j, which would end the transaction or begin one', async (text) => {
     const { tx, seen } = source();
     await expect(tx.query(text, [])).rejects.toThrow(TransactionError);
@@ -78,6 +82,10 @@ describe('`tx` on SQL Server', () => {
   it.each([
     'ROLLBACK TRANSACTION before_that',
     'SAVE TRANSACTION before_that',
+    'SET XACT_ABORT ON; BEGIN TRAN; UPDATE totals SET n = 1; COMMIT',
+    'BEGIN TRY SELECT 1 END TRY BEGIN CATCH ROLLBACK; THROW END CATCH',
+    'SELECT [commit], "rollback", @commit, commit_id, \'COMMIT\' FROM t -- COMMIT',
+    'CREATE OR ALTER PROCEDURE finish AS UPDATE totals SET n = 1; COMMIT',
     'BEGIN TRY SELECT 1 END TRY BEGIN CATCH END CATCH',
   ])('lets %j through, which is the application’s own affair', async (text) => {
     await expect(source().tx.query(text, [])).rejects.toThrow('no server here');
