@@ -52,7 +52,7 @@ const read = (path: string) => readFileSync(path, 'utf8');
 const reachingTheAccount = (page: string) => callsOf(page).filter((call) => !call.startsWith(EMULATED));
 
 describe.skipIf(!existsSync(BASH))('commands for an emulator', () => {
-  const pages = findPaths('**/*.md', { exclude: ['**/node_modules', '**/cdk.out'] });
+  const pages = findPaths('**/*.md', { exclude: ['**/node_modules', '**/cdk.out', 'test/releases'] });
 
   test.each(pages.filter((path) => EMULATOR.test(read(path))))('in %s cannot reach an account', (path) => {
     expect(reachingTheAccount(read(path))).toEqual([]);

@@ -50,7 +50,9 @@ const inZsh = (commands: string) => paste(commands, zsh, ...ZSH_PROMPT);
 
 // `npm run test:slow` must pass with npm alone. `.ci/run` installs zsh.
 describe.skipIf(!bash || !zsh)('pasted commands', () => {
-  const pages = findPaths('**/*.md', { exclude: ['**/node_modules', '**/cdk.out'] }).filter(commandsOf);
+  const pages = findPaths('**/*.md', { exclude: ['**/node_modules', '**/cdk.out', 'test/releases'] }).filter(
+    commandsOf,
+  );
 
   test('are found in the README, the manual and the examples', () => {
     expect(pages).toEqual(expect.arrayContaining(['README.md', 'docs/start.md', 'examples/shop/README.md']));

@@ -8,7 +8,7 @@ import { essentials, mayBeReplaced, type Resources, type Stacks, templates } fro
 import { useDatabase } from './support/checks.ts';
 import { restore } from './support/dump.ts';
 
-/** The same apps that the releases recorded, with none of the settings from docs/upgrade.md. */
+/** The same apps that the releases recorded, with none of the settings from the changelog. */
 const unchanged = await templates('.');
 
 /** Runs the migration as the template's trigger does, and answers why it stopped. */

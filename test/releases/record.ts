@@ -1,23 +1,31 @@
-/** `npm run release:record -- <version> <commit> [recorder…]`: keeps what later versions must stay compatible with. */
+/** `npm run release:record -- <version> <commit> [recorder…]`: keeps what a release stores, and its manual's code. */
 
 import { execFileSync } from 'node:child_process';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { writeArchive } from './archive.ts';
+import { isDeepStrictEqual, parseArgs } from 'node:util';
+import { type Files, writeArchive } from './archive.ts';
 import { buildRelease, type Recorder } from './build.ts';
+import { saveManual } from './manual.ts';
 import { archive, type Release, releases, releasesFile } from './releases.ts';
 
 const all = (await readdir(join(import.meta.dirname, 'recorders'))).map((file) => basename(file, '.ts'));
-const [version = '', revision, ...chosen] = process.argv.slice(2);
+const { values, positionals } = parseArgs({
+  options: { replace: { type: 'boolean' } },
+  allowPositionals: true,
+});
+const [version = '', revision, ...chosen] = positionals;
 if (!/^\d+\.\d+\.\d+$/.test(version) || !revision || chosen.some((name) => !all.includes(name)))
-  refuse(`Usage: npm run release:record -- <version> <commit> [${all.join(' | ')}]…`);
+  refuse(`Usage: npm run release:record -- <version> <commit> [--replace] [${all.join(' | ')}]…`);
 
 const release: Release = { version, commit: commitOf(revision) };
 const known = releases.find((each) => each.version === version);
 if (known && known.commit !== release.commit)
   refuse(`Release ${version} is the commit ${known.commit}. Record ${revision} under a new version.`);
 if (!known && chosen.length > 0) refuse(`Release ${version} is new, so it needs every recorder. Name none.`);
+if (known && values.replace) refuse(`Release ${version} is already recorded, so it replaces none.`);
+const replaced = values.replace ? releases.at(-1) : undefined;
 
 const scratch = await mkdtemp(join(tmpdir(), 'relaybox-release-'));
 try {
@@ -28,12 +36,27 @@ try {
     Object.assign(files, await record(built));
     console.log(`Recorded ${name} of ${version}`);
   }
-  writeArchive(import.meta.dirname, new Map(archive).set(version, files));
+  const kept = new Map(archive).set(version, files);
+  if (replaced) {
+    if (!isDeepStrictEqual(migrationsOf(files), migrationsOf(archive.get(replaced.version))))
+      throw new Error(
+        `${version} has other migrations than ${replaced.version}. Record it without --replace.`,
+      );
+    kept.delete(replaced.version);
+    await rm(join(import.meta.dirname, replaced.version), { recursive: true });
+  }
+  writeArchive(import.meta.dirname, kept);
+  const listed = known ? releases : [...releases.filter((each) => each !== replaced), release];
+  if (listed.at(-1)?.version === version && chosen.length === 0) saveManual(built);
   // Listed last, so that the guards never meet a release that is half recorded.
-  const commits = Object.fromEntries([...releases, release].map((each) => [each.version, each.commit]));
+  const commits = Object.fromEntries(listed.map((each) => [each.version, each.commit]));
   await writeFile(releasesFile, `${JSON.stringify(commits, null, 2)}\n`);
 } finally {
   await rm(scratch, { recursive: true, force: true });
+}
+
+function migrationsOf(files: Files = {}): Files {
+  return Object.fromEntries(Object.entries(files).filter(([name]) => name.startsWith('migrations/')));
 }
 
 function commitOf(name: string): string {

@@ -11,7 +11,7 @@ export interface Release {
 /** Maps each version to its commit. */
 export const releasesFile = join(import.meta.dirname, 'releases.json');
 
-/** Every release, oldest first. */
+/** The last release of each stored format, oldest first. The newest is the last release. */
 export const releases: readonly Release[] = Object.entries<string>(
   JSON.parse(readFileSync(releasesFile, 'utf8')),
 ).map(([version, commit]) => ({ version, commit }));

@@ -1,7 +1,9 @@
 /** The manual's TypeScript blocks, as the files of a project. */
-import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { withExtensions } from './guides.ts';
+import { linkTool } from './tools.ts';
 
 /** What the reader's own stack has, in every page about the CDK. */
 const ambient = `
@@ -11,9 +13,14 @@ declare const alarmTopic: import('aws-cdk-lib/aws-sns').Topic;
 declare const placeOrderFunction: import('aws-cdk-lib/aws-lambda').Function;
 declare const relaybox: import('relaybox/cdk').Relaybox;`;
 
+/** The pages of the manual in this folder, relative to it. */
+export const pagesIn = (root: string): string[] => globSync(['README.md', 'docs/**/*.md'], { cwd: root });
+
 /** A first line `// name.ts` names a block, so that others on its page can import it. */
-function snippetsOf(page: string): [string, string][] {
-  const blocks = readFileSync(page, 'utf8').matchAll(/(?:^<!--((?:(?!-->).)*)-->\s*)?^```ts\n(.*?)^```/gms);
+function snippetsOf(root: string, page: string): [string, string][] {
+  const blocks = readFileSync(join(root, page), 'utf8').matchAll(
+    /(?:^<!--((?:(?!-->).)*)-->\s*)?^```ts\n(.*?)^```/gms,
+  );
   return [...blocks].map(([, assumed = '', code = ''], index) => [
     join(page, /^\/\/ ([\w./-]+\.m?ts)\b/.exec(code)?.[1] ?? `block-${index + 1}.ts`),
     `${withExtensions(code).replace(/\((\s*)this(?=[,)]|\.node)/g, '($1stack')}\n${assumed}\nexport {};`,
@@ -21,8 +28,8 @@ function snippetsOf(page: string): [string, string][] {
 }
 
 /** Writes a folder for each page, and `ambient.d.ts`. Returns each block's code by its path. */
-export function writeSnippets(folder: string): Map<string, string> {
-  const snippets = new Map(globSync(['README.md', 'docs/**/*.md']).flatMap(snippetsOf));
+export function writeSnippets(folder: string, root = '.'): Map<string, string> {
+  const snippets = new Map(pagesIn(root).flatMap((page) => snippetsOf(root, page)));
   const files = {
     ...Object.fromEntries(snippets),
     // The guide to testing continues in the start guide's project.
@@ -56,4 +63,20 @@ export function writeTsconfig(folder: string): void {
   };
   const config = { extends: resolve('tsconfig.json'), compilerOptions, include: ['**/*'] };
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));
+}
+
+/** Compiles the blocks of the manual in `root` against today's sources. */
+export function compileSnippets(root: string): { blocks: number; errors: string } {
+  mkdirSync('.local', { recursive: true });
+  const folder = mkdtempSync('.local/snippets-');
+  try {
+    linkTool(folder, 'prisma');
+    const { size: blocks } = writeSnippets(folder, root);
+    writeTsconfig(folder);
+    const tsc = resolve('node_modules/typescript/bin/tsc');
+    const { stdout, status } = spawnSync(process.execPath, [tsc], { cwd: folder, encoding: 'utf8' });
+    return { blocks, errors: status === 0 ? '' : stdout || `tsc ended with ${status}` };
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 }

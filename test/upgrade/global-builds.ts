@@ -15,8 +15,10 @@ declare module 'vitest' {
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
   const scratch = await mkdtemp(join(tmpdir(), 'relaybox-releases-'));
   const remove = () => rm(scratch, { recursive: true, force: true });
-  const ofSecondTier = releases.filter((release) => [lastWithOlderSchema, releases.at(-1)].includes(release));
-  const needed = project.vite.config.mode === 'slow' ? ofSecondTier : releases;
+  // The third tier also lets 0.1.0 and 0.2.0 make their data and their queues.
+  const oldest = project.vite.config.mode === 'slow' ? [] : releases.slice(0, 2);
+  const wanted = [...oldest, lastWithOlderSchema, releases.at(-1)];
+  const needed = releases.filter((release) => wanted.includes(release));
   const building = needed.map((release) => buildRelease(release, scratch));
   // A build that is still running would write into the folder while it is removed.
   if ((await Promise.allSettled(building)).some(({ status }) => status === 'rejected')) await remove();

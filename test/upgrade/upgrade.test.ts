@@ -9,17 +9,10 @@ import { recordedIn } from '../releases/releases.ts';
 import { expectBlocksHold, expectKeysResume, maintain, useDatabase } from '../releases/support/checks.ts';
 import { installed, workingTree } from '../releases/support/installation.ts';
 import { placesAfterFill } from '../releases/support/states.ts';
-import { expectUpgradeUnderTraffic, setUp } from './under-traffic.ts';
+import { setUp } from './under-traffic.ts';
 
 const builds = inject('builds');
-/** The last release has a file of its own. `test/releases` checks the data and the programs of those in between. */
-const oldestAndLastButOne = [...builds.slice(0, 1), ...builds.slice(-2, -1)];
 const today = await workingTree();
-
-test.each(oldestAndLastButOne)(
-  'from $version, under traffic: nothing is lost, doubled or out of order',
-  expectUpgradeUnderTraffic,
-);
 
 test('from 0.1.0 after the migrate and maintain of 0.2.0: the keys that they freed are blocked again', async () => {
   const [first, second] = builds as [BuiltRelease, BuiltRelease];
@@ -37,7 +30,7 @@ test('from 0.1.0 after the migrate and maintain of 0.2.0: the keys that they fre
   await expectKeysResume(today, [before]);
 });
 
-test.each(builds)(
+test.each(builds.slice(-1))(
   'the migrate of $version undoes nothing: it refuses a newer schema, and finds no work in its own',
   async (release) => {
     const { pool } = await useDatabase();

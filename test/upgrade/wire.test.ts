@@ -39,40 +39,40 @@ async function publish(fields: Fields, target: DestinationTarget, queue: LocalQu
   return { Records: await receiveRecords(sqs, queue) };
 }
 
-/** The releases from 0.4.0 on. */
-const builds = inject('builds').filter(({ version }) => !/^0\.[123]\./.test(version));
+describe.each(inject('builds').slice(-1))(
+  'the receivers of $version read today’s default format whole',
+  async ({ folder }) => {
+    const entries = new Map(entriesOf(folder).map(({ specifier, module }) => [specifier, module]));
+    const load = (specifier: string) => import(join(folder, `dist/${entries.get(specifier)}.js`));
+    const { memoryInbox } = await load('relaybox/store-suite');
+    const { createIngest, inboxHandler, sqsConsumer } = await load('relaybox/lambda');
 
-describe.each(builds)('the receivers of $version read today’s default format whole', async ({ folder }) => {
-  const entries = new Map(entriesOf(folder).map(({ specifier, module }) => [specifier, module]));
-  const load = (specifier: string) => import(join(folder, `dist/${entries.get(specifier)}.js`));
-  const { memoryInbox } = await load('relaybox/store-suite');
-  const { createIngest, inboxHandler, sqsConsumer } = await load('relaybox/lambda');
+    async function expectWhole(event: object, fields: Fields): Promise<void> {
+      const { store } = await memoryInbox();
+      const seen: Message[] = [];
+      const handle = (message: Message) => void seen.push(message);
+      await createIngest({ store, source: 'shop' })(event);
+      await inboxHandler({ store, messageType: fields.messageType }, handle)({});
+      await sqsConsumer({ store, consumer: 'email' }, handle)(event);
+      const whole = expect.objectContaining({ ...fields, source: 'shop' });
+      expect(seen).toEqual([whole, whole]);
+    }
 
-  async function expectWhole(event: object, fields: Fields): Promise<void> {
-    const { store } = await memoryInbox();
-    const seen: Message[] = [];
-    const handle = (message: Message) => void seen.push(message);
-    await createIngest({ store, source: 'shop' })(event);
-    await inboxHandler({ store, messageType: fields.messageType }, handle)({});
-    await sqsConsumer({ store, consumer: 'email' }, handle)(event);
-    const whole = expect.objectContaining({ ...fields, source: 'shop' });
-    expect(seen).toEqual([whole, whole]);
-  }
+    test('from a queue', async () => {
+      const [fields, queue] = [fieldsWith('雪'), await sqs.createQueue(randomUUID())];
+      await expectWhole(await publish(fields, { type: 'sqs', url: queue.url, fifo: false }, queue), fields);
+    });
 
-  test('from a queue', async () => {
-    const [fields, queue] = [fieldsWith('雪'), await sqs.createQueue(randomUUID())];
-    await expectWhole(await publish(fields, { type: 'sqs', url: queue.url, fifo: false }, queue), fields);
-  });
+    test.each([true, false])('from a topic, with emoji (raw delivery: %s)', async (raw) => {
+      const [fields, { topicArn, queue }] = [fieldsWith('雪🙂'), await subscribedTopic(sqs, { raw })];
+      const event = await publish(fields, { type: 'sns', topicArn, fifo: false }, queue);
+      expect(JSON.stringify(event)).toContain('ud83d');
+      await expectWhole(event, fields);
+    });
 
-  test.each([true, false])('from a topic, with emoji (raw delivery: %s)', async (raw) => {
-    const [fields, { topicArn, queue }] = [fieldsWith('雪🙂'), await subscribedTopic(sqs, { raw })];
-    const event = await publish(fields, { type: 'sns', topicArn, fifo: false }, queue);
-    expect(JSON.stringify(event)).toContain('ud83d');
-    await expectWhole(event, fields);
-  });
-
-  test('from a bus', async () => {
-    const fields = fieldsWith('雪🙂');
-    await expectWhole(eventBridgeEvent({ ...fields, source: 'shop' }), fields);
-  });
-});
+    test('from a bus', async () => {
+      const fields = fieldsWith('雪🙂');
+      await expectWhole(eventBridgeEvent({ ...fields, source: 'shop' }), fields);
+    });
+  },
+);

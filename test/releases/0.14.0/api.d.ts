@@ -1,3 +1,0 @@
-@@ 1,1788
-  readonly defaultNames: PlainNames;
-@@ 1789,2019

@@ -1,6 +1,0 @@
-// Types as programs for 0.13.0 make and read them.
-import { defineMessages } from 'relaybox';
-import * as z from 'zod';
-
-const messages = defineMessages({ placed: { destination: 'orders', schema: z.object({ id: z.string() }) } });
-export const destination: 'orders' = messages.placed.destination;
