@@ -5,7 +5,6 @@ import { expect, test } from 'vitest';
 import { readSettings } from '../../../infra/context.ts';
 import { Database, Relaybox } from '../../../infra/index.ts';
 import { theApp } from '../../support/infra/the-app.ts';
-import { watchWarnings } from '../../support/warnings.ts';
 
 const [ca] = rootCertificates;
 
@@ -67,13 +66,14 @@ test.each([
   [{ interval: 6 }, /a Duration/],
 ])('sleep: %j is refused', (sleep, cause) => expect(() => stackWith({ sleep })).toThrow(cause));
 
-test('sleep with any other word is hourly, with a warning', () => {
-  const warnings = watchWarnings();
-  expect(JSON.stringify(Template.fromStack(stackWith({ sleep: 'enabled' })))).toContain(
-    'cron(0 0/1 * * ? *)',
-  );
-  expect(warnings()).toContainEqual(expect.stringContaining('`sleep` is enabled'));
-});
+test.each(['never', 'enabled', '6h', 6])(
+  'sleep: %j is refused, and the error says what to write',
+  (sleep) => {
+    expect(() => stackWith({ sleep })).toThrow(
+      `\`sleep\` cannot be ${JSON.stringify(sleep)}. Pass false to keep the database awake, true to run the schedules hourly, or { interval: Duration.hours(6) }.`,
+    );
+  },
+);
 
 test('the app reads its settings as the AWS console shows them', () => {
   const context = {
