@@ -75,6 +75,7 @@ describe.each<[string, (fn: lambda.Function) => lambda.IFunction]>([
     relayboxIn(parts).grantProduce(inVpc(parts), { maxConcurrency: 2, connections: 1 });
     const problems = synthProblems(parts);
     expect(problems).toContain('Pass its function, App/Api, to `grantProduce`');
+    expect(problems).toContain('relaybox:qualified-function');
     expect(problems).not.toMatch(/(is|was) imported/);
   });
 

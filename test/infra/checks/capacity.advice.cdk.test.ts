@@ -10,7 +10,7 @@ import { expect, test } from 'vitest';
 import { Destination } from '../../../infra/index.ts';
 import { answerOn, databaseIn, findings } from '../../support/infra/findings.ts';
 import { inline as code } from '../../support/infra/inline.ts';
-import { problemsOf, service } from '../../support/infra/services.ts';
+import { failuresOf, service } from '../../support/infra/services.ts';
 
 const timeout = Duration.minutes(15);
 const longHandler = { messageType: 'report.due', code, timeout };
@@ -57,9 +57,9 @@ test('a reservation that is too small for overlapping sweeps names them', () => 
   expect(answerOn(withHandler({ ...reserved, sweepInterval: timeout }), 'reserved-concurrency')).toBe('PASS');
 });
 
-test('the warning of a shared server names a long handler', () => {
+test('the failure of a shared server names a long handler', () => {
   const problems = (props: object) =>
-    problemsOf('connections', (app) => {
+    failuresOf('connections', (app) => {
       for (const databaseName of ['orders', 'billing']) {
         const relaybox = service(app, databaseName, (stack) => ({
           database: databaseIn(stack, { databaseName, maxConnections: 200 }),

@@ -48,21 +48,16 @@ test.each<[string, string, (stack: Stack) => Database]>([
     (stack) =>
       instance(stack, { parameterGroup: rds.ParameterGroup.fromParameterGroupName(stack, 'P', 'ours') }),
   ],
-  [
-    'the default limit is too low',
-    'UNKNOWN',
-    (stack) => instance(stack, harmless, { otherConnections: 500 }),
-  ],
+  ['the default limit is too low', 'FAIL', (stack) => instance(stack, harmless, { otherConnections: 500 })],
 ])('if %s, the budget is %s', (_, answer, databaseIn) => {
   const found = findings((stack) => ({ database: databaseIn(stack) }));
   expect(answerOn(found, 'connections · App/Db')).toBe(answer);
 });
 
-test('a stack that accepted the unknown limit gets no warning, and keeps its parallelism and alarms', () => {
+test('the default limit behind a parameter group sets neither the parallelism nor an alarm', () => {
   const parts = part();
   const database = instance(parts.stack, harmless);
-  const acceptedFindings = [{ check: 'connections', reason: 'It is large enough' }] as const;
-  relayboxIn(parts, { database, acceptedFindings, monitoring: {} });
+  relayboxIn(parts, { database, monitoring: {} });
   expect(synthProblems(parts)).not.toContain('relaybox:checks');
   expect(database.defaultParallelism).toBe(4);
   const alarms = Template.fromStack(parts.stack).findResources('AWS::CloudWatch::Alarm');

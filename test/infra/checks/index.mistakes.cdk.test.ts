@@ -91,12 +91,11 @@ test.each([
 });
 
 test.each([
-  ['a producer', [], []],
-  ['a producer, after its warning was accepted', [], [{ check: 'handlers', reason: 'webhooks' }]],
-  ['a handler that has an inbox', [{ source: 's', messageTypes: ['b'] }], []],
-] as const)('a handler can get its messages from inbox.add in %s', (_, inboxes, acceptedFindings) => {
+  ['a producer', []],
+  ['a handler that has an inbox', [{ source: 's', messageTypes: ['b'] }]],
+] as const)('a handler can get its messages from inbox.add in %s', (_, inboxes) => {
   const found = findings(
-    () => ({ inboxes: inboxes, acceptedFindings }),
+    () => ({ inboxes }),
     (relaybox) => {
       relaybox.addHandler('H', { messageType: 'a', code });
       if (inboxes.length > 0) relaybox.addHandler('Other', { messageType: 'b', code });

@@ -29,3 +29,17 @@ export function problemsOf(check: string, build: (app: App) => unknown): string[
     .filter((finding) => new RegExp(`^(WARNING|UNKNOWN) ${check} `).test(finding))
     .map((finding) => finding.replace(/ \[ack: .*/, ''));
 }
+
+/** Synthesises an app, and returns the findings with which one check stops the synth. */
+export function failuresOf(check: string, build: (app: App) => unknown): string[] {
+  const app = new App();
+  build(app);
+  try {
+    app.synth();
+    return [];
+  } catch (error) {
+    const found = String(error).match(new RegExp(`FAIL ${check} .*\\n.*\\n.*`, 'g'));
+    if (found === null) throw error;
+    return found;
+  }
+}

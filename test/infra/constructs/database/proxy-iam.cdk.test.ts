@@ -105,10 +105,10 @@ describe("with end-to-end IAM, the proxy's role may log in as each user, and as 
     expect(rightsOfProxy(stack)).toEqual(usersOf('<Server.DBClusterResourceId>'));
   });
 
-  test('an entry that accepted the reminder of earlier releases gets no warning', () => {
+  test('an entry that accepts only a check that passes is reported as unused', () => {
     const { stack, database } = proxyBefore(cluster);
     relayboxOn(stack, database, { acceptedFindings: [{ check: 'delivery', reason: 'Granted by hand' }] });
-    expect(synthProblems({ stack })).not.toContain('delivery');
+    expect(synthProblems({ stack })).toContain('(reason: Granted by hand) does not match any finding');
   });
 
   test('a proxy that logs in with secrets gets no such right', () => {
