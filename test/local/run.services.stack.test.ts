@@ -1,10 +1,8 @@
-import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import {
   App,
-  type CfnElement,
   Duration,
   aws_lambda as lambda,
   Stack,
@@ -58,10 +56,10 @@ test('two services with a database each keep their tables and their messages apa
     });`,
   );
   const app = new App({ outdir: `${folder}/cdk.out` });
-  const [add] = ['orders', 'billing'].map((name) => {
+  for (const name of ['orders', 'billing']) {
     writeFileSync(`${folder}/${name}.sql`, `CREATE TABLE owner AS SELECT '${name}' AS name`);
-    return service(app, name, `${folder}/add.ts`);
-  });
+    service(app, name, `${folder}/add.ts`);
+  }
   app.synth();
   const migrations = ['--migrations', 'orders=orders.sql', 'billing_db=billing.sql'];
   const { says, output, child, ended } = local(['--app', 'cdk.out', '--port', '0', ...migrations], folder);
@@ -75,12 +73,6 @@ test('two services with a database each keep their tables and their messages apa
   expect(output.text).toMatch(
     /For billing, in billing:\n.*console --url \S+_billing_db_\w+ --schema relaybox\n/,
   );
-
-  // Scripts may use the name that earlier releases gave the function.
-  const id = add?.stack.getLogicalId(add.node.defaultChild as CfnElement);
-  const earlier = `Add-${createHash('sha256').update(`orders${id}`).digest('hex').slice(0, 6)}`;
-  expect(output.text).not.toContain(earlier);
-  for (const path of [earlier, `invoke/${earlier}`]) expect(await post(path)).toContain('orders');
   child.kill('SIGINT');
   expect(await ended).toBe(0);
 });

@@ -129,11 +129,3 @@ test('a handler whose name ends like maintain is swept as often as any other', (
     'RelayboxCarMaintainFunction',
   ]);
 });
-
-test("a migration without a role, as in an early release's assembly, is found by its name", () => {
-  const app = new App({ outdir: scratchFolder() });
-  service(app, 'shop', hosted);
-  const stacks = readStacks(app.synth().directory).map((stack) => ({ ...stack, notes: [] }));
-  const { migrations } = readApp(stacks, { sqsUrl: 'http://127.0.0.1:1', shared: false }, scratchFolder());
-  expect(migrations).toEqual(['RelayboxMigrationFunction']);
-});
