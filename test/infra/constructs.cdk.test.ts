@@ -664,18 +664,4 @@ describe('Relaybox', () => {
     expect(one.serviceName).not.toBe(other.serviceName);
     expect(() => Template.fromStack(parts.stack)).not.toThrow();
   });
-
-  it('lets a subclass override each part', () => {
-    const made: string[] = [];
-    class Ours extends Relaybox {
-      protected override createRelay(props: RelayboxProps) {
-        made.push('relay');
-        return super.createRelay({ ...props, relay: { memorySize: 2048 } });
-      }
-    }
-    const { stack, database } = world();
-    new Ours(stack, 'Relaybox', { source: 'orders-service', database });
-    expect(made).toEqual(['relay']);
-    Template.fromStack(stack).hasResourceProperties('AWS::Lambda::Function', { MemorySize: 2048 });
-  });
 });

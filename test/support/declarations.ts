@@ -35,14 +35,14 @@ export interface Declarations {
   readonly unions: Map<string, readonly string[]>;
 }
 
-/** What the files export, without what is marked `@deprecated` or `@internal`. */
+/** What the files export, without what is marked `@internal`. */
 export function readDeclarations(files: readonly string[]): Declarations {
   const found: Declarations = { interfaces: [], calls: [], unions: new Map() };
   for (const source of files.map((file) => new Source(file))) {
     for (const statement of source.statements) {
       if (statement.type !== 'ExportNamedDeclaration') continue;
       const [node, doc] = [statement.declaration, source.doc(statement)];
-      if (!isCurrent(doc)) continue;
+      if (!isPublic(doc)) continue;
       if (node?.type === 'TSInterfaceDeclaration') found.interfaces.push(source.interface(node, doc));
       if (node?.type === 'ClassDeclaration') found.calls.push(...source.methods(node, doc));
       if (node?.type === 'FunctionDeclaration' && node.id)
@@ -59,7 +59,7 @@ export function parameterName({ name, type }: Call['parameters'][number]): strin
   return type.endsWith('Props') ? 'props' : name;
 }
 
-const isCurrent = ({ tags }: Doc): boolean => !tags.has('deprecated') && !tags.has('internal');
+const isPublic = ({ tags }: Doc): boolean => !tags.has('internal');
 
 /** One parsed file. */
 export class Source {
@@ -97,7 +97,7 @@ export class Source {
       const omitted = keys ? this.types(keys).map((key) => key.slice(1, -1)) : [];
       return { name: this.text(base ?? expression), omitted };
     });
-    return { ...doc, name: id.name, props: props.filter(isCurrent), bases };
+    return { ...doc, name: id.name, props: props.filter(isPublic), bases };
   }
 
   /** A constructor has its class's comment. */
@@ -113,7 +113,7 @@ export class Source {
       const name = `${member.static ? owner : owner.toLowerCase()}.${member.key.name}`;
       return member.kind === 'method' ? [this.call(name, member.value, this.doc(member))] : [];
     });
-    return calls.filter(isCurrent);
+    return calls.filter(isPublic);
   }
 
   call(name: string, { params }: ESTree.Function, doc: Doc): Call {

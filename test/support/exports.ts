@@ -8,6 +8,8 @@ export interface Declared extends Doc {
   /** The file that declares it, from the repository's root. */
   readonly file: string;
   readonly node: ESTree.Node;
+  /** True if `export type` names it. Programs then cannot use a class as a value. */
+  readonly typeOnly?: boolean;
 }
 
 const sources = new Map<string, Source>();
@@ -18,7 +20,8 @@ export function sourceOf(file: string): Source {
   return source;
 }
 
-export function isType({ node }: Declared): boolean {
+export function isType({ node, typeOnly }: Declared): boolean {
+  if (typeOnly) return true;
   if (node.type === 'ExportNamedDeclaration') return node.exportKind === 'type';
   return node.type === 'TSInterfaceDeclaration' || node.type === 'TSTypeAliasDeclaration';
 }
@@ -61,7 +64,8 @@ function exportedBy(file: string, statement: ESTree.Node): Declared[] {
       return { ...source.doc(statement), name: source.text(specifier.exported), file, node: statement };
     const found = statement.source ? imported(file, statement.source.value, local) : lookUp(file, local);
     if (!found) throw new Error(`${file} exports ${local}, but its declaration was not found.`);
-    return { ...found, name: source.text(specifier.exported) };
+    const typeOnly = found.typeOnly || [statement.exportKind, specifier.exportKind].includes('type');
+    return { ...found, name: source.text(specifier.exported), typeOnly };
   });
 }
 

@@ -14,5 +14,3 @@ export const table = (head: string[], rows: string[][]): string =>
 
 export const prose = ({ summary }: Doc): string =>
   summary.replace(/\{@link (\w+)\}/g, '`$1`').replace(/\bdocs\/([\w/-]+\.md(#[\w-]+)?)/g, '[$1]($1)');
-
-export const isDeprecated = ({ tags }: Doc): boolean => tags.has('deprecated');

@@ -14,7 +14,7 @@ export class Engine {
     return engine;
   }
 
-  /** The engine of a cluster or instance. Undefined if it was imported without one. */
+  /** @internal The engine of a cluster or instance. Undefined if it was imported without one. */
   static ofDatabase(engine: IClusterEngine | IInstanceEngine | undefined): Engine | undefined {
     if (engine === undefined) return undefined;
     if (/postgres/i.test(engine.engineType)) return Engine.POSTGRES;
@@ -26,7 +26,7 @@ export class Engine {
 
   /** The name that `Engine.of` takes. */
   readonly name: 'postgres' | 'sqlserver';
-  /** The engine's standard port. */
+  /** @internal The engine's standard port. */
   readonly defaultPort: number;
 
   private constructor(name: 'postgres' | 'sqlserver', defaultPort: number) {

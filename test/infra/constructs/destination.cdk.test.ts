@@ -54,24 +54,23 @@ function stackWith(options: Pick<QueueDestinationOptions, 'format'>): Stack {
   return stack;
 }
 
-/** As 0.5.0 wrote them. Its relay refuses any other field. */
-const earlier = {
+const inDefaultFormat = {
   RELAYBOX_DESTINATIONS:
     '{"q":{"type":"sqs","url":"https://sqs.eu-west-1.amazonaws.com/123456789012/q","fifo":false},"t":{"type":"sns","topicArn":"arn:aws:sns:eu-west-1:123456789012:t","fifo":false},"b":{"type":"eventbridge","bus":"arn:aws:events:eu-west-1:123456789012:event-bus/b"}}',
   RELAYBOX_DESTINATION_LIMITS: '{"q":{"type":"sqs"},"t":{"type":"sns"},"b":{"type":"eventbridge"}}',
 };
 
 test.each([{}, { format: 'relaybox' } as const])(
-  'the options %j leave the variables as they were',
+  'the options %j add no format to the variables',
   (options) => {
     const stack = stackWith(options);
-    for (const [name, text] of Object.entries(earlier)) expect(variableOf(stack, name)).toBe(text);
+    for (const [name, text] of Object.entries(inDefaultFormat)) expect(variableOf(stack, name)).toBe(text);
   },
 );
 
 test('the relay and the producers are told of the plain format', () => {
   const stack = stackWith({ format: 'plain' });
-  for (const [name, text] of Object.entries(earlier))
+  for (const [name, text] of Object.entries(inDefaultFormat))
     expect(variableOf(stack, name)).toBe(text.replace(/\}(?!$)/g, ',"format":"plain"}'));
 });
 

@@ -63,7 +63,7 @@ test('a custom destination reaches the relay, its role and the producers, and pa
       .map((each) => each.Properties.Roles),
   ).toEqual([[parts.stack.resolve(relay.function.role?.roleName)]]);
   expect(JSON.parse(parts.stack.resolve(environmentOfProducers.RELAYBOX_DESTINATION_LIMITS))).toEqual({
-    // Earlier releases know this type, and ignore the field that they don't know.
+    // The previous release's producers refuse a type that they don't know.
     partner: { type: 'sqs', custom: true, maxBytes: 500 },
   });
 });

@@ -68,3 +68,9 @@ test('a Web Function is refused as a handler, and grantProduce names the way tha
   expect(synthProblems(parts)).not.toContain('addEnvironment');
   expect(() => relaybox.addHandler('H', { messageType: 'a', function: web })).toThrow('is a Web Function');
 });
+
+test('code wins over an entry, with a warning', () => {
+  const parts = part();
+  relayboxIn(parts).addHandler('Paid', { messageType: 'paid', entry: 'nowhere.ts', code });
+  expect(synthProblems(parts)).toContain('uses `code` and ignores `entry`');
+});
