@@ -246,7 +246,7 @@ describe('the checks', () => {
           connections: 1,
         }),
     );
-    expect(answerOn(found, 'connections')).toBe('WARNING');
+    expect(answerOn(found, 'connections')).toBe('FAIL');
   });
 });
 
