@@ -209,27 +209,30 @@ describe('a requeue after onFailed', () => {
 describe('a purge of the inbox within its retention', () => {
   const purge = 'purge inbox --older-than 0';
 
-  it('names the risk where it asks for --yes, and its safe way runs no message twice', async () => {
-    await receive('a', 'b');
-    await work({ fulfils: true });
-    const { error } = (await run(`${purge} --json`)).json() as { error: { message: string } };
-    expect(error.message).toMatch(/handled twice.*Add --yes/);
-    const [, flag] = /leave out (--[\w-]+)/.exec(error.message) ?? expect.fail(error.message);
+  it.each(['', ' --yes'])(
+    'is refused without --allow-duplicates, and no message runs twice:%s',
+    async (flag) => {
+      await receive('a', 'b');
+      await work({ fulfils: true });
+      expect(await run(purge + flag)).toMatchObject({
+        code: 2,
+        stderr: expect.stringMatching(/handled twice.*--allow-duplicates/),
+      });
+      await receive('a', 'b', 'c');
+      await work({ fulfils: true });
+      expect(await effects()).toEqual(['fulfilled a', 'fulfilled b', 'fulfilled c']);
+    },
+  );
 
-    expect((await run(`${purge.replace(` ${flag} 0`, '')} --yes`)).code).toBe(0);
-    await receive('a', 'b', 'c');
-    await work({ fulfils: true });
-    expect(await effects()).toEqual(['fulfilled a', 'fulfilled b', 'fulfilled c']);
-  });
-
-  it('warns in a dry run, and still purges with --yes', async () => {
+  it('names the flag in a dry run, and purges with it', async () => {
     await receive('a');
     await work({ fulfils: true });
-    expect((await run(`${purge} --dry-run`)).stderr).toContain('handled twice');
-    expect(await run(`${purge} --yes`)).toMatchObject({
+    expect(await run(`${purge} --dry-run`)).toMatchObject({
       code: 0,
-      stderr: expect.stringContaining('handled twice'),
+      stderr: expect.stringContaining('--allow-duplicates'),
     });
+    expect(await run(`${purge} --allow-duplicates --dry-run`)).toMatchObject({ code: 0, stderr: '' });
+    expect((await run(`${purge} --allow-duplicates --yes`)).code).toBe(0);
     expect(await db.count('inbox')).toBe(0);
   });
 
