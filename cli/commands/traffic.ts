@@ -34,17 +34,15 @@ async function traffic(target: Target, options: TrafficOptions): Promise<Report>
   const lanes = { ...laneFields(options), box: boxes.length === 1 ? boxes[0] : undefined };
   const ask = ({ since, until }: Parameters<Ask>[0]) =>
     target.ask({ command: 'traffic', ...lanes, since, until });
-  const whole = await ask(options);
-  // These two only serve the text. A field of `--json` could never change again.
-  const { now, recorded, ...answer } = whole;
+  const answer = await ask(options);
   if (options.json) return { answer, text: '' };
-  const byStep = (options.type ?? options.destination) !== undefined && whole.lanes.length === 1;
+  const byStep = (options.type ?? options.destination) !== undefined && answer.lanes.length === 1;
   const paragraphs = [
-    [title(whole)],
-    byStep ? [stepsText(whole)] : await overview(whole, ask),
-    hasBacklogNow(whole) ? clearingLines(await ask({ since: TREND_SECONDS })) : [],
-    byStep ? [] : releaseLines(whole),
-    [...trafficNotes(whole), unseenNote(whole)],
+    [title(answer)],
+    byStep ? [stepsText(answer)] : await overview(answer, ask),
+    hasBacklogNow(answer) ? clearingLines(await ask({ since: TREND_SECONDS })) : [],
+    byStep ? [] : releaseLines(answer),
+    [...trafficNotes(answer), unseenNote(answer)],
   ];
   const texts = paragraphs.map((lines) => lines.filter(Boolean).join('\n'));
   return { answer, text: texts.filter(Boolean).join('\n\n') };

@@ -50,7 +50,7 @@ async function ofLanes(
   lanes: readonly LaneStatus[],
 ): Promise<Found[]> {
   const counted = lanes
-    .map(({ lane, failed, retries }) => ({ lane, ...(state === 'failed' ? failed : (retries ?? total([]))) }))
+    .map(({ lane, failed, retries }) => ({ lane, ...(state === 'failed' ? failed : retries) }))
     .filter(({ count, more }) => count > 0 || more)
     .sort((a, b) => b.count - a.count);
   const chosen = counted.slice(0, MAX_LANES);

@@ -41,9 +41,9 @@ export interface TrafficResponse {
   readonly more: boolean;
   /** Why no history is recorded, and what to do about it. */
   readonly warnings?: readonly string[];
-  /** @internal The database's time. */
+  /** The database's time. */
   readonly now: string;
-  /** @internal What maintain has counted. Null before its first cycle. */
+  /** What maintain has counted. Null before its first cycle. */
   readonly recorded: Recorded | null;
 }
 
@@ -52,7 +52,7 @@ export interface Recorded {
   readonly until: string;
   /** Why counts are missing within the period. */
   readonly gaps: readonly GapCause[];
-  /** The points of a lane in which nothing was seen. Missing if the read stopped early, and in 0.11.0. */
+  /** The points of a lane in which nothing was seen. Missing if the read stopped early. */
   readonly quiet?: Readonly<Record<Box, readonly TrafficPoint[]>>;
 }
 

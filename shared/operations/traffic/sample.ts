@@ -24,7 +24,7 @@ export async function sampleLanes(
   const entries = [entry({ kind: 'sample', at_ms: now })];
   for (const [columns, same] of named) {
     const backlog = capped(total(same.map(backlogOf)));
-    const retrying = total(same.flatMap(({ retries }) => retries ?? [])).count;
+    const retrying = total(same.map(({ retries }) => retries)).count;
     if (backlog !== 0 || retrying > 0) entries.push(entry({ ...columns, at_ms: now, backlog, retrying }));
   }
   return entries;

@@ -9,12 +9,9 @@ import { adminEngine } from '../../support/engine/lambda.ts';
 const db = await engine.createDatabase();
 /** The server answers, but refuses the connection. */
 const refusing = Object.assign(new URL(db.url), { pathname: '/absent' }).href;
-const couldNotRun = { severity: 'unknown', what: 'This check could not run: no connection', todo: '' };
 const sharing = { check: 'shared-tables', severity: 'ok', what: 'Two deployments.', todo: 'Part them.' };
 const lambda = await fakeLambda(async (name, event) => {
   if (name === 'sharing') return { command: 'doctor', worst: 'ok', findings: [sharing] };
-  if (name === 'earlier')
-    return { command: 'doctor', worst: 'unknown', findings: [{ check: 'schema', ...couldNotRun }] };
   return await maintainFor(adminEngine)({ settings: readSettings({ RELAYBOX_DATABASE_URL: refusing }) })(
     event,
   );
@@ -29,7 +26,6 @@ describe('the doctor prints one line and exits with 3 if it cannot reach the dat
   it.each([
     ['by its URL', ['--url', refusing], /absent|Login failed/],
     ['through the function', ['--function', 'maintain'], /absent|Login failed/],
-    ['through the function of an earlier release', ['--function', 'earlier'], /no connection/],
   ])('%s', async (_, target, cause) => {
     const { code, stdout, stderr } = await cli(['doctor', ...target], lambda.env);
     expect({ code, stdout }).toEqual({ code: 3, stdout: '' });

@@ -166,7 +166,3 @@ it('lists the latest messages without a text, and logs nothing', async () => {
   expect(answer).toMatchObject({ messages: ids.map((id) => ({ id })) });
   expect(logger.info).not.toHaveBeenCalled();
 });
-
-it('status tells a client that it may search', async () => {
-  expect((await ask({ command: 'status' })).commands).toContain('find');
-});

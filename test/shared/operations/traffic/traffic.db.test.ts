@@ -116,6 +116,8 @@ it('answers through a read-only function, whose cycle has marked its release', a
     stepSeconds: 900,
     lanes: [],
     releases: [{ at: time, name: 'v7' }],
+    now: time,
+    recorded: expect.objectContaining({ gaps: [] }),
     more: false,
   });
 });

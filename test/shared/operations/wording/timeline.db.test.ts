@@ -110,7 +110,7 @@ it('calls the hold after Throttled a delay, and only the time after it a wait', 
   const inThreeHours = (await now()) + 3 * 3_600_000;
   const spans = messages.flatMap((message) => spansOf(message, messages, inThreeHours));
   expect(spans.map(spanText)).toEqual(['3 d delayed', '2 h waiting']);
-  expect((await cli(['trace', id, '--json', '--url', db.url])).stdout).not.toContain('heldUntil');
+  expect((await cli(['trace', id, '--json', '--url', db.url])).stdout).toContain('heldUntil');
 });
 
 it.for([
@@ -128,7 +128,7 @@ it.for([
   await throwOnce(wait);
   await handle();
   expect(await phasesOf(failed)).toEqual(['untold', 'mixed', ...rest]);
-  expect((await cli(['trace', failed, '--json', '--url', db.url])).stdout).not.toContain('alsoWaited');
+  expect((await cli(['trace', failed, '--json', '--url', db.url])).stdout).toContain('alsoWaited');
 });
 
 it('does not guess when a message failed, if its row does not say', async () => {

@@ -28,12 +28,10 @@ test('status counts scheduled jobs and those that are not ready, and says when t
 });
 
 test.each([
-  ['status', '"lanes":[{'],
-  ['discard --all --type order.placed --state waiting --reason test --dry-run', '"changed":[{'],
-])('the JSON of "%s" has no field that only serves the text', async (line, list) => {
-  const json = await printed(`${line} --json`);
-  expect(json).toContain(list);
-  expect(json).not.toMatch(/"(waits|scheduled)":/);
+  ['status', '"waits":{"scheduled":{"count":2'],
+  ['discard --all --type order.placed --state waiting --reason test --dry-run', '"scheduled":true'],
+])('the JSON of "%s" has the facts that its text has', async (line, field) => {
+  expect(await printed(`${line} --json`)).toContain(field);
 });
 
 test('list says why each message waits', async () => {

@@ -87,7 +87,7 @@ it.for(boxes)('finds a Failed message of the %s that is discarded after any page
   }
 });
 
-it('goes on from a cursor of 0.11.0', async () => {
+it('goes on from a cursor without second looks', async () => {
   const id = await db.insert('outbox', { ...processed, payload });
   const after = Buffer.from(JSON.stringify([Date.now(), [null, null, null, null, null, []]])).toString(
     'base64url',
