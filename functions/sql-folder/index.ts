@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { readJsonFile } from '../../shared/core/outside-text.ts';
+import { readJsonFile } from '../../shared/core/text-file.ts';
 import { folderFunction } from '../../shared/lambda/postgres/sql-folder.ts';
 import { FOLDER_JSON } from '../../shared/migrations/folder/folder.ts';
 

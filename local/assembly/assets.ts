@@ -1,6 +1,6 @@
 /** Finds the files that a deployment would upload, such as a function's code or a nested stack's template. */
 import { join, resolve } from 'node:path';
-import { readJsonFile } from '../../shared/core/outside-text.ts';
+import { readJsonFile } from '../../shared/core/text-file.ts';
 import { type Artifact, metadataOf } from './metadata.ts';
 
 interface AssetManifest {

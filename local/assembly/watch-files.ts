@@ -2,7 +2,7 @@
  * Two ways to hear of a saved file. Both can also report the saves that came before they began, so a file that a synth
  * has read is never taken for current.
  */
-import { statSync } from 'node:fs';
+import { type Stats, statSync, unwatchFile, watchFile } from 'node:fs';
 import { resolve } from 'node:path';
 import { watch } from 'chokidar';
 import type { Cleanup } from '../cleanup.ts';
@@ -51,23 +51,31 @@ export function pollFiles(
   cleanup: Cleanup,
   onChange: (file: string) => void,
 ): (files: readonly string[], since: number) => void {
-  const seen = new Map<string, number>();
-  const timer = setInterval(() => {
-    for (const [file, before] of seen) {
-      seen.set(file, changedAt(file));
-      if (seen.get(file) !== before) onChange(file);
+  const stops = new Map<string, () => void>();
+  function watchOnly(files: readonly string[], since: number): void {
+    const added = new Set(cleanup.signal.aborted ? [] : files);
+    for (const [file, stop] of stops) {
+      if (added.delete(file)) continue;
+      stop();
+      stops.delete(file);
     }
-  }, POLL_MS).unref();
-  cleanup.defer(async () => clearInterval(timer));
-
-  return (files, since) => {
-    const added = new Set(files);
-    for (const file of seen.keys()) if (!added.delete(file)) seen.delete(file);
     for (const file of added) {
-      seen.set(file, changedAt(file));
+      stops.set(file, pollFile(file, onChange));
       if (changedAt(file) >= since) onChange(file);
     }
+  }
+  cleanup.defer(async () => watchOnly([], 0));
+  return watchOnly;
+}
+
+/** Returns the function that stops the polling. */
+function pollFile(file: string, onChange: (file: string) => void): () => void {
+  const listener = (now: Stats, before: Stats): void => {
+    // Node also calls this once for a file that is missing from the start, with zeros for both.
+    if (now.ctimeMs > 0 || before.ctimeMs > 0) onChange(file);
   };
+  watchFile(file, { interval: POLL_MS, persistent: false }, listener);
+  return () => unwatchFile(file, listener);
 }
 
 /** The time of a file's last write or move. A copy can keep an old `mtime`, so this is `ctime`. 0 if there is no file. */

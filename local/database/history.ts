@@ -5,7 +5,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import * as v from 'valibot';
 import { errorText } from '../../shared/core/error-text.ts';
 import { readInput } from '../../shared/core/input.ts';
-import { readJsonFile } from '../../shared/core/outside-text.ts';
+import { readJsonFile } from '../../shared/core/text-file.ts';
 import { warnOnce } from '../../shared/core/warn.ts';
 import { type Script, scriptsAt } from '../../shared/migrations/read/files.ts';
 import { JOURNAL } from '../../shared/migrations/tools/drizzle-kit.ts';

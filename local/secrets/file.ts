@@ -1,7 +1,7 @@
-/** Reads the file of `--secrets`. No error quotes its text. */
+/** Reads the file of `--secrets`. No error quotes a value. */
 import { statSync } from 'node:fs';
 import { UsageError } from '../../shared/core/errors.ts';
-import { readTextFile } from '../../shared/core/outside-text.ts';
+import { readTextFile } from '../../shared/core/text-file.ts';
 import { asObject, parseObject } from '../../shared/message/envelope/json.ts';
 import { type Secrets, valuesIn } from './values.ts';
 
@@ -16,6 +16,8 @@ export function readSecrets(path: string): Secrets {
   const text = textOf(path);
   const secrets = valuesIn(text);
   if (!secrets) throw refusal(path, `${faultIn(text)}. ${FORM}`);
+  const unset = Object.entries(parseObject(text) ?? {}).find(([, value]) => value === null);
+  if (unset) throw refusal(path, `has null for ${JSON.stringify(unset[0])}. Give it a value, or remove it.`);
   if (depthOf(text) > MAX_DEPTH)
     throw refusal(path, 'is more than 2,000 objects deep. Keep only what your app reads.');
   return secrets;

@@ -1,6 +1,6 @@
 import { existsSync, symlinkSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { readJsonFile } from '../core/outside-text.ts';
+import { readJsonFile } from '../core/text-file.ts';
 
 /** Both paths start at the package's folder. `target` is the link, and `source` is the library. */
 interface Link {

@@ -1,7 +1,6 @@
 /** Runs the application's own migrations, for `testRelaybox` and `relaybox local`. */
 import { errorText } from '../core/error-text.ts';
 import { ConfigurationError } from '../core/errors.ts';
-import { withoutBom } from '../core/outside-text.ts';
 import { warnOnce } from '../core/warn.ts';
 import type { Script } from '../migrations/read/files.ts';
 import { maySkip } from '../migrations/read/psql.ts';
@@ -13,7 +12,7 @@ export async function runScript(dialect: Dialect, url: string, { name, text }: S
   let where = '';
   let advice: string | undefined;
   try {
-    const steps = stepsOf(withoutBom(text), dialect.syntax);
+    const steps = stepsOf(text, dialect.syntax);
     await dialect.inSession(url, async (run) => {
       for (const step of steps) {
         await run(step.sql).catch((error: unknown) => {

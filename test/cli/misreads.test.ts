@@ -16,7 +16,6 @@ beforeEach(() => {
     return true;
   });
   for (const name of ['RELAYBOX_DATABASE_URL', 'RELAYBOX_FUNCTION']) vi.stubEnv(name, undefined);
-  vi.stubEnv('TZ', 'America/New_York');
   onTestFinished(() => {
     write.mockRestore();
     vi.unstubAllEnvs();
@@ -78,13 +77,15 @@ it.for([['--reason=--dry-run'], ['--reason', '--dry-run was fine'], ['--reason',
   },
 );
 
-it.for([
-  [`\ufeff${A}\r`, `${B}\r`, '\r'],
-  [`${A}\r\n\r\n${B}\r\n`],
-  ['[', `"${A}",`, `"${B}"`, ']'],
-  [JSON.stringify([A, B.toUpperCase()], null, 2)],
-])('reads a pasted list of ids as the clean list: %j', (given) => {
-  expect(rowIds(given, {})).toEqual([A, B]);
+it.for([[`\ufeff${A}\r`, `${B}\r`, '\r'], [`${A}\r\n\r\n${B}\r\n`], [`${A}, ${B.toUpperCase()},`]])(
+  'reads a pasted list of ids as the clean list: %j',
+  (given) => {
+    expect(rowIds(given, {})).toEqual([A, B]);
+  },
+);
+
+it.for([`"${A}"`, `${A};${B}`, `{${A}}`, A.replaceAll('-', '')])('refuses %s as an id, by name', (given) => {
+  expect(() => rowIds([given], {})).toThrow(`${given} is not a UUID`);
 });
 
 it.for(['', '\r', '[]'])('never takes the empty list %j for all messages', async (list) => {
@@ -109,35 +110,10 @@ it.for([
   '2026-03-01 (UTC-12)',
   '2026-03-01 13:00:00 GMT+0100 (Central European Standard Time)',
   '2026-03-01T13:00+01:00[Europe/Berlin]',
-])('uses the zone of %s', (text) => {
-  expect(time(text)).toBe('2026-03-01T12:00:00.000Z');
-});
-
-it.for(['EST', 'America/New_York', 'Eastern Standard Time'])(
-  "reads a local time if %s in brackets is the machine's own zone",
-  (zone) => expect(time(`2026-03-01 07:00 (${zone})`)).toBe('2026-03-01T12:00:00.000Z'),
-);
-
-it.for([
-  ['Asia/Seoul', '21:00 (KST)'],
-  ['Asia/Shanghai', '20:00 (CST)'],
-  ['Asia/Kolkata', '17:30 (Asia/Kolkata)'],
-  ['Europe/Paris', '13:00 (Europe/Berlin)'],
-  ['Europe/Paris', '13:00 (CEST)'],
-  ['UTC', '12:00 (deploy a/b)'],
-])('reads a local time, and says so, if the brackets may agree with %s: %s', ([zone, text]) => {
-  vi.stubEnv('TZ', zone);
-  expect(time(`2026-03-01 ${text}`)).toBe('2026-03-01T12:00:00.000Z');
-  expect(remarks).toContain('The text in brackets is ignored');
-});
-
-it.for([
-  ['America/New_York', 'Asia/Kolkata'],
-  ['America/New_York', 'IST'],
-  ['UTC', 'CET'],
-])('refuses a zone in brackets that is known to differ from %s: %s', ([own, zone]) => {
-  vi.stubEnv('TZ', own);
-  expect(() => time(`2026-03-01 12:00 (${zone})`)).toThrow(/differs from this machine's/);
+  '2026-03-01 07:00 (America/New_York)',
+  '2026-03-01 12:00 (CET',
+])('refuses the brackets in %s, and asks for an offset', (text) => {
+  expect(() => time(text)).toThrow(/brackets.*2026-03-01T02:00\+01:00/);
 });
 
 it('refuses a day that does not exist', () => {

@@ -13,6 +13,13 @@ test.each([['a, b'], [' a,b, '], ['["a"," b"]'], [['a ', 'b']]])('the list %j is
   expect(read('loginTables', list).loginTables).toEqual(['a', 'b']);
 });
 
+test.each([
+  ['loginTables', 'a; b'],
+  ['subnetIds', 'subnet-1 subnet-2'],
+])('%s=%s is refused, because only commas separate names', (name, list) => {
+  expect(() => read(name, list)).toThrow(/separated by commas/);
+});
+
 test('broken JSON is not taken for names between commas', () => {
   expect(() => read('loginTables', '[a,b]')).toThrow(/valid JSON/);
 });

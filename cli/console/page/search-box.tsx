@@ -1,4 +1,3 @@
-import { pastedUuid } from '../../../shared/core/pasted.ts';
 import { submitted } from './parts.tsx';
 import { href, type Params } from './route.ts';
 
@@ -18,7 +17,7 @@ function lookUp(event: Event): void {
   if (!text) return;
   const search = crypto.randomUUID().slice(0, 8);
   texts.set(search, text);
-  const id = pastedUuid(text);
+  const id = text.toLowerCase();
   location.assign(UUID.test(id) ? href('trace', { id, search }) : href('messages', { search }));
 }
 

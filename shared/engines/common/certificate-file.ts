@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { readTextFile } from '../../core/outside-text.ts';
+import { readTextFile } from '../../core/text-file.ts';
 
 /** Reads certificates as PEM text. Windows and some providers save a `.cer` or `.crt` file in the binary form, DER. */
 export function readCertificateFile(path: string): string {

@@ -1,6 +1,6 @@
+import { decodeText } from '../../core/decode-text.ts';
 import { digestOfList } from '../../core/digest.ts';
 import { Rejected } from '../../core/errors.ts';
-import { decodeText } from '../../core/outside-text.ts';
 import { type JsonObject, memberText, withExactText } from './json.ts';
 import { asText, type Candidate } from './read-message.ts';
 

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { readJsonFile } from '../../core/outside-text.ts';
+import { readJsonFile } from '../../core/text-file.ts';
 import type { Tool } from './tool.ts';
 
 export const JOURNAL = 'meta/_journal.json';

@@ -1,5 +1,5 @@
 import { join, posix } from 'node:path';
-import { readTextFile } from '../../core/outside-text.ts';
+import { readTextFile } from '../../core/text-file.ts';
 import type { Select, Tool } from './tool.ts';
 
 interface Row {

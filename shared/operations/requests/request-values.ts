@@ -1,7 +1,6 @@
 /** The kinds of value in an operator's request. */
 import * as v from 'valibot';
 import { text, whole } from '../../core/input.ts';
-import { pastedUuid } from '../../core/pasted.ts';
 import { isUuid } from '../../message/id.ts';
 
 // PostgreSQL can't store NUL in text.
@@ -10,14 +9,15 @@ export const string = (max: number, min = 1) =>
 
 const uuidOrBlank = v.pipe(
   v.string('a UUID'),
-  v.transform(pastedUuid),
+  v.trim(),
+  v.toLowerCase(),
   v.check((id) => id === '' || isUuid(id), 'a UUID'),
 );
 
 export const idOrEnding = v.pipe(
   v.string('a UUID'),
   // The console shows an ending behind an ellipsis, which gets copied with it.
-  v.transform((id) => pastedUuid(id).replace(/^…/, '')),
+  v.transform((id) => id.trim().toLowerCase().replace(/^…/, '')),
   v.check((id) => isUuid(id) || /^[\da-f]{12}$/.test(id), 'a UUID, or its last 12 characters'),
 );
 

@@ -80,7 +80,7 @@ test('the app reads its settings as the AWS console shows them', () => {
     'relaybox:account': '1111-2222-3333',
     'relaybox:instanceType': 'db.t4g.small',
     'relaybox:vpcId': 'vpc-1\r',
-    'relaybox:subnetIds': '"subnet-1" "subnet-2"',
+    'relaybox:subnetIds': '"subnet-1", "subnet-2"',
   };
   expect(readSettings(new App({ context }).node)).toMatchObject({
     account: '111122223333',

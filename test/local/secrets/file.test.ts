@@ -6,20 +6,20 @@ import { projectFolder } from '../../support/project-folder.ts';
 
 const read = (file: string | Buffer) => readSecrets(join(projectFolder({ file }), 'file'));
 const text =
-  '{\n"key": " clé 🎉",\n"login": {\n"user": "a b" },\n"id": 12345678901234567890,\n"no": null, "empty": ""}\n';
+  '{\n"key": " clé 🎉",\n"login": {\n"user": "a b" },\n"id": 12345678901234567890,\n"no": false, "empty": ""}\n';
 
 test.each([
   ['UTF-8', text],
   ['a BOM', `\uFEFF${text}`],
   ['CRLF', text.replaceAll('\n', '\r\n')],
   ['UTF-16LE', Buffer.from(`\uFEFF${text}`, 'utf16le')],
-  ['UTF-16BE and no BOM', Buffer.from(text, 'utf16le').swap16()],
+  ['UTF-16BE', Buffer.from(`\uFEFF${text}`, 'utf16le').swap16()],
 ])('a file with %s gives its strings as they are, and other values as JSON', (_, file) => {
   expect(Object.fromEntries(read(file))).toEqual({
     key: ' clé 🎉',
     login: '{"user":"a b"}',
     id: '12345678901234567890',
-    no: 'null',
+    no: 'false',
     empty: '',
   });
 });
@@ -29,6 +29,7 @@ test.each([
   ['is not valid JSON in line 2', '{"key": "hush",\n}'],
   ['looks like a .env file', '# keys\nexport KEY=hush\n'],
   ['is not a JSON object', '["hush"]'],
+  ['has null for "token"', '{"key": "hush", "token": null}'],
   ['is empty', '\n'],
   ['is not UTF-8', Buffer.from('{"key": "hushé"}', 'latin1')],
   ['is larger than 1 MiB', JSON.stringify({ key: 'hush'.repeat(2 ** 18) })],

@@ -73,15 +73,17 @@ describe('a file that was saved on Windows', () => {
   test.each([
     ['UTF-8 with a mark', Buffer.from(`\uFEFF${text}`)],
     ['UTF-16', Buffer.from(`\uFEFF${text}`, 'utf16le')],
-    ['UTF-16 without a mark', Buffer.from(text, 'utf16le').swap16()],
-    ['Windows-1252', Buffer.from(text.replace('€', '\x80'), 'latin1')],
   ])('is read by /invoke, in %s', async (_, body) => {
     expect((await eventOf('/invoke/echo', { method: 'POST', body })).body).toBe(text.trim());
   });
 
-  test('is refused with the reason, in UTF-32', async () => {
-    const body = Buffer.from('fffe000031000000', 'hex');
-    expect((await eventOf('/invoke/echo', { method: 'POST', body })).message).toContain('UTF-32');
+  test.each([
+    ['UTF-32', Buffer.from('fffe000031000000', 'hex')],
+    ['UTF-16 without a byte-order mark', Buffer.from(text, 'utf16le').swap16()],
+    ['Windows-1252', Buffer.from(text.replace('€', '\x80'), 'latin1')],
+  ])('is refused with the reason, in %s', async (cause, body) => {
+    const { message } = await eventOf('/invoke/echo', { method: 'POST', body });
+    expect(message).toMatch(new RegExp(`${cause}.*Save it as UTF-8`));
   });
 
   test('reaches a route with its mark', async () => {

@@ -23,31 +23,31 @@ describe('a file', () => {
     ['UTF-8 with a mark', Buffer.from(`\uFEFF${text}`)],
     ['UTF-16LE', utf16(`\uFEFF${text}`)],
     ['UTF-16BE', utf16(`\uFEFF${text}`).swap16()],
-    ['UTF-16LE without a mark', utf16(text)],
-    ['UTF-16BE without a mark', utf16(text).swap16()],
   ])('in %s is read, with its own line ends', (_, bytes) => {
     expect(read(bytes)).toBe(text);
   });
 
   test.each([
     [/line 2.*Windows-1252/, Buffer.from('{\r\n"name":"Müller"}', 'latin1')],
+    [/NUL.*UTF-16 without a byte-order mark.*Save it as UTF-8/, utf16('{}')],
+    [/NUL.*UTF-16 without a byte-order mark.*Save it as UTF-8/, utf16('{}').swap16()],
+    [/not UTF-8.*UTF-16 without a byte-order mark.*Save it as UTF-8/, utf16(text)],
+    [/NUL character in line 2/, Buffer.from('{\n\0}')],
+    [/UTF-32/, Buffer.from('0000feff0000007b', 'hex')],
     [/UTF-32/, Buffer.from('fffe00007b000000', 'hex')],
-    [/UTF-16LE/, Buffer.from('fffe7b', 'hex')],
+    [/not valid UTF-16LE/, Buffer.from('fffe7b', 'hex')],
     [/4 MiB/, Buffer.alloc(4 * 2 ** 20 + 1, 'a')],
   ])('is refused with %s', (cause, bytes) => {
     expect(() => read(bytes)).toThrow(cause);
   });
 });
 
-test('a certificate may have any line end, and a file without one is named', () => {
+test('a certificate may have any line end, and a file without one is refused', () => {
   const file = `${scratchFolder()}/ca.pem`;
   writeFileSync(file, rootCertificates[0]?.replaceAll('\n', '\r') ?? '');
   expect(certificateOption(file)).toBe(rootCertificates[0]);
   writeFileSync(file, '');
-  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
-  onTestFinished(() => write.mockRestore());
-  expect(certificateOption(file)).toBe('');
-  expect(write.mock.calls.join()).toContain(`${file} contains no certificate`);
+  expect(() => certificateOption(file)).toThrow(`${file} contains no certificate`);
 });
 
 describe('a variable', () => {
@@ -74,10 +74,8 @@ describe('a variable', () => {
     expect(warnings()).toEqual([expect.stringContaining('RELAYBOX_CONSUMER')]);
   });
 
-  test('with three decimals is a number, with a warning about thousands', () => {
-    const warnings = watchWarnings();
-    expect(read({ RELAYBOX_BATCH_SIZE: '2.000' }).relay.batchSize).toBe(2);
-    expect(warnings()).toEqual([expect.stringContaining('If you mean 2000')]);
+  test('that may have a thousands separator is refused', () => {
+    expect(() => read({ RELAYBOX_BATCH_SIZE: '2.000' })).toThrow(/RELAYBOX_BATCH_SIZE must be .*2 or 2000/);
   });
 
   test("with a queue's name as its URL is passed on to SQS, with a warning", () => {

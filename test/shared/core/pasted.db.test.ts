@@ -10,21 +10,18 @@ const { ask, row } = operatingOn(db);
 const id = await row(failedColumns());
 const run = (...args: string[]) => cli([...args, '--url', db.url]);
 
-test.each([
-  [' #'],
-  ['#\r'],
-  ['{#}'],
-  ['"#",'],
-  ['“#”'],
-  ['\u200b#\u00a0'],
-  ['urn:uuid:#'],
-  ['(#).'],
-  ['#', () => id.replaceAll('-', '').toUpperCase()],
-])('a row id pasted as %j is found', async (form, text = () => id) => {
-  const pasted = form.replace('#', text);
-  expect((await ask({ command: 'trace', id: pasted })).messages).toMatchObject([{ id }]);
-  expect((await ask({ command: 'show', id: pasted })).messages).toMatchObject([{ id }]);
-  expect((await ask({ command: 'requeue', ids: [pasted], dryRun: true })).changed).toHaveLength(1);
+test.each([` ${id}`, `${id}\r`, id.toUpperCase()])(
+  'a row id is found with spaces around it, and in any case (%#)',
+  async (pasted) => {
+    expect((await ask({ command: 'trace', id: pasted })).messages).toMatchObject([{ id }]);
+    expect((await ask({ command: 'show', id: pasted })).messages).toMatchObject([{ id }]);
+    expect((await ask({ command: 'requeue', ids: [pasted], dryRun: true })).changed).toHaveLength(1);
+  },
+);
+
+test.each(['{#}', '"#",', 'urn:uuid:#'])('a row id written as %s is refused', async (form) => {
+  const ids = [form.replace('#', id)];
+  await expect(ask({ command: 'requeue', ids, dryRun: true })).rejects.toThrow('must be a UUID');
 });
 
 test("a sender's id is found with its padding, and without it", async () => {
@@ -32,7 +29,7 @@ test("a sender's id is found with its padding, and without it", async () => {
     ['evt_1', '"etag"'].map((externalMessageId) => inboxRow({ source: 'a', externalMessageId })),
   );
   for (const [pasted, externalMessageId] of [
-    [' "evt_1"\r', 'evt_1'],
+    [' evt_1\r', 'evt_1'],
     ['"etag"', '"etag"'],
   ]) {
     const shown = await ask({ command: 'show', source: 'a', externalMessageId: pasted });
@@ -42,8 +39,8 @@ test("a sender's id is found with its padding, and without it", async () => {
 });
 
 test('the command line takes a pasted list of ids and a pasted time', async () => {
-  expect((await run('requeue', `["${id}",\r\n"${id}"]`, '--dry-run')).code).toBe(0);
-  const listed = await run('failed', '--outbox', '--since', ' "2001-03-01T02:00Z"\r');
+  expect((await run('requeue', `${id},\r\n${id}`, '--dry-run')).code).toBe(0);
+  const listed = await run('failed', '--outbox', '--since', ' 2001-03-01T02:00Z\r');
   expect(listed.stdout).toContain(id);
   expect(listed.stderr).toBe('');
 });

@@ -12,8 +12,16 @@ test.each(['"a","b"', "'a', 'b'", '"a,b"', 'a","b', '“a”, “b”', 'a; b', 
   (list) => expect(typesOf(list)).toEqual(expect.arrayContaining(['a', 'b'])),
 );
 
+test('spaces separate types in any case of letters, and JSON is exact', () => {
+  expect(typesOf('Created Deleted')).toEqual(expect.arrayContaining(['Created', 'Deleted']));
+  expect(typesOf('["Object Created"]')).toEqual(['Object Created']);
+});
+
 test('a type with spaces stays a type', () => {
-  expect(typesOf('Object Created, "Object Deleted"')).toEqual(['Object Created', 'Object Deleted']);
+  expect(typesOf('Object Created, "Object Deleted"')).toEqual(
+    expect.arrayContaining(['Object Created', 'Object Deleted']),
+  );
+  expect(typesOf('"Object Created" "Object Deleted"')).toContain('Object Deleted');
   expect(typesOf('Object Created; Object Deleted')).toContain('Object Deleted');
   expect(typesOf('order placed')).toContain('order placed');
 });

@@ -75,11 +75,14 @@ describe('migration files', () => {
     expect(await notes('dumped')).toEqual(["it's\ta\\b\n; -- Café", null]);
   });
 
-  test('may have a comment in a code page', async () => {
+  test.each([
+    ['LF', 'CREATE TABLE notes (note text);\n', 'a\nb', 'a\nb'],
+    ['CRLF', 'CREATE TABLE notes (note text);\r\n', 'a\r\nb', 'a\nb'],
+    ['mixed line ends', 'CREATE TABLE notes (note text);\n', 'a\r\nb', 'a\r\nb'],
+  ])('with %s store a text of two lines as it was meant', async (_, create, written, stored) => {
     const { url, client } = await emptyDatabase();
-    const script = Buffer.from("-- Müller's table\nCREATE TABLE notes (/* é */ note text);", 'latin1');
-    await runSqlFiles(url, 'postgres', [projectFolder({ 'a.sql': script })]);
-    expect((await client.query('SELECT note FROM notes')).rows).toEqual([]);
+    await runSqlFiles(url, 'postgres', [projectFolder({ 'a.sql': create + add(written).trim() })]);
+    expect((await client.query('SELECT note FROM notes')).rows).toEqual([{ note: stored }]);
   });
 
   test('may be the script of migrate --sql', async () => {
@@ -90,10 +93,12 @@ describe('migration files', () => {
 
   test.each([
     [{ 'a.sql': Buffer.from(add('Café'), 'latin1') }, /a\.sql.*Windows-1252/],
+    [{ 'a.sql': Buffer.from('SELECT $$7 -- Müller$$', 'latin1') }, /a\.sql.*Windows-1252/],
+    [{ 'a.sql': Buffer.from('-- Müller\nSELECT 1', 'latin1') }, /a\.sql.*line 1.*Save it as UTF-8/],
     [{ 'a.sql': 'SELECT 1;\n\\i other.sql\n' }, /a\.sql.*line 2.*\\i/],
     [{ 'a.sql': '\\set ON_ERROR_STOP on\nSELECT 1;\n\nSELECT 1/0;' }, /a\.sql.*line 4.*division/],
     [{ 'a.sql': 'SELECT\u00a01' }, /no-break space/],
-    [{ 'a.sql': 'SELECT 1;\n\0' }, /line 2.*NUL/],
+    [{ 'a.sql': 'SELECT 1;\n\0' }, /NUL character in line 2/],
     [{ '001_orders.ts': '' }, /001_orders\.ts/],
   ])('are refused with the file and the cause (%#)', async (files, cause) => {
     await expect(runSqlFiles(url, 'postgres', [projectFolder(files)])).rejects.toThrow(cause);

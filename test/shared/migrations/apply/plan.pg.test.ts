@@ -27,6 +27,14 @@ describe('a file runs once', () => {
     expect(await db.deploy({ '1.sql': ORDERS, '2.sql': UPDATE, '3.sql': UPDATE })).toEqual(['3.sql']);
   });
 
+  test('with the same text for LF and CRLF', async () => {
+    const db = await stage();
+    const script = "CREATE TABLE notes AS\nSELECT 'a\nb' AS note;\n";
+    await db.deploy({ '1.sql': script.replaceAll('\n', '\r\n') });
+    expect(await db.value('TABLE notes')).toBe('a\nb');
+    expect(await db.deploy({ '1.sql': script })).toEqual([]);
+  });
+
   test('if a second id names the same folder', async () => {
     const db = await shop();
     expect(await db.fail(SHOP, { id: 'Schema' })).toContain('under the id "Tables"');

@@ -86,7 +86,6 @@ test.each([
 test.each([
   ['comments', `-- Down: don't create\r${DROP} /* add\n nothing */`],
   ['UTF-16', Buffer.from(`\uFEFF${DROP}`, 'utf16le')],
-  ['a code page', Buffer.from(`-- Rückbau\r\n${DROP}`, 'latin1')],
 ])('a down file is told by its code, also with %s', (_, script) => {
   const warnings = watchWarnings();
   using _write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
