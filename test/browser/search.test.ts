@@ -51,7 +51,7 @@ it('traces a UUID, and searches for it if the trace finds nothing', async () => 
   const customer = randomUUID();
   const id = await db.insert('outbox', { payload: JSON.stringify({ customer }) });
   const { page, commands } = await watching(customer);
-  await lookUp(page, `"${id.toUpperCase()}"`);
+  await lookUp(page, ` ${id.toUpperCase()} `);
   await see(page, `Trace of ${id}`);
   await lookUp(page, customer);
   await page.getByRole('heading', { name: '1 message' }).waitFor();

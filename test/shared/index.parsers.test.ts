@@ -216,12 +216,14 @@ describe('SQL', () => {
       locksSession: false,
       savepoint: undefined,
     });
-    for (const syntax of [psql, sqlcmd]) expect(stepsOf(select, syntax)).toMatchObject([{ sql: select }]);
+    // The last line feed keeps a CRLF before it as it is.
+    const script = `${select} \n`;
+    for (const syntax of [psql, sqlcmd]) expect(stepsOf(script, syntax)).toMatchObject([{ sql: script }]);
   });
 
   test.each(['\n', '\r\n', '\r'])('GO ends a batch, with the line end %j', (end) => {
     const script = ['A', 'go', 'B /*', 'GO', '*/', ' GO 2 -- twice', 'GOTO c', 'GO'].join(end);
-    const batches = stepsOf(script, sqlcmd).map(({ sql, line }) => `${line} ${sql.trim().split(end)}`);
+    const batches = stepsOf(script, sqlcmd).map(({ sql, line }) => `${line} ${sql.trim().split(/[\r\n]/)}`);
     expect(batches).toEqual(['1 A', '3 B /*,GO,*/', '3 B /*,GO,*/', '7 GOTO c']);
   });
 });

@@ -54,7 +54,7 @@ function decode(field: string, base64: unknown): string {
     return decodeText(field, Buffer.from(digits, 'base64'));
   } catch {
     throw new Rejected(
-      'its data is binary or in a code page such as Windows-1252, but a payload must be text in UTF-8 or UTF-16. Use a mapping to convert it',
+      'its data is binary, has a NUL, or is in a code page such as Windows-1252. A payload must be text in UTF-8, or in UTF-16 with a byte-order mark. Use a mapping to convert it',
     );
   }
 }

@@ -183,6 +183,13 @@ describe('a record', () => {
     expect(await read('\uFEFF{"a":1}', {})).toEqual({ a: 1 });
   });
 
+  test.each([
+    ['code page', Buffer.from('{"a":"é"}', 'latin1')],
+    ['NUL', Buffer.from('{"a":1}', 'utf16le')],
+  ])('is unreadable if its data has a %s', (cause, bytes) => {
+    expect(JSON.stringify(map(event(`"data_base64":"${bytes.toString('base64')}"`)))).toContain(cause);
+  });
+
   test('causes a warning if its mapping rounds, and none with parseJson', () => {
     const warnings = watchWarnings();
     const by = (parse: (text: string) => unknown) =>

@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from 'vitest';
-import { cli } from '../../support/cli.ts';
-import { engine } from '../../support/engine/engine.ts';
-import { failedColumns, operatingOn } from '../../support/engine/operations.ts';
-import { inboxRow } from '../../support/inbox-rows.ts';
+import { cli } from '../support/cli.ts';
+import { engine } from '../support/engine/engine.ts';
+import { failedColumns, operatingOn } from '../support/engine/operations.ts';
+import { inboxRow } from '../support/inbox-rows.ts';
 
 const db = await engine.createDatabase();
 afterAll(() => db.drop());
