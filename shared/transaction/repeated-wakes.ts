@@ -3,15 +3,12 @@
  * message is still invisible, and must be sent again after the real commit.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { type RepeatedWake, runningCalls, transactionsWithoutContext } from './running-calls.ts';
+import { type RepeatedWake, runningCalls } from './running-calls.ts';
 
-/**
- * Has each transaction that surrounds the running code send this wake after its commit. Those of `transactional()` take
- * every wake of the process. A wake that belongs to another request is only sent once too often.
- */
+/** Has each transaction that surrounds the running code send this wake after its commit. */
 export function repeatAfterCommit(wake: RepeatedWake): void {
   const inContext = runningCalls().flatMap(({ transaction }) => transaction ?? []);
-  for (const { repeatedWakes: wakes } of [...inContext, ...transactionsWithoutContext]) {
+  for (const { repeatedWakes: wakes } of inContext) {
     const isListed = wakes.some(
       ({ sender, args }) => sender === wake.sender && isDeepStrictEqual(args, wake.args),
     );

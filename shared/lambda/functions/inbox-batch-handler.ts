@@ -1,8 +1,8 @@
-import type { ThrowsFailures } from '../../inbox/attempt/returned.ts';
 import type { Catalogue, MessageOf } from '../../message/catalogue.ts';
 import type { Message } from '../../message/message.ts';
 import type { InboxConnector } from '../runtime/engine.ts';
 import type { HandlerContextOf } from '../transaction/bound-handler.ts';
+import type { ThrowsFailures } from '../transaction/result.ts';
 import { handlerFunction, type InboxHandlerFunction } from './inbox-handler.ts';
 import { type InboxBatchHandlerOptions, readBatchDefinition } from './inbox-handler-options.ts';
 

@@ -116,12 +116,11 @@ it.each(['keep', 'archive'] as const)(
   },
 );
 
-it('the bound outbox reschedules a reminder, even after it refused a bad id', async () => {
+it('the bound outbox reschedules a reminder', async () => {
   const [id, sendAt, wake] = [newId(), inMs(7_200_000), vi.fn(async () => {})];
   await db.add([reminder({ id, sendAt: inMs(3_600_000) })]);
   await withTransactionFor(lambdaEngine)(
     async ({ outbox }) => {
-      await expect(outbox.cancel('order-1')).rejects.toMatchObject({ name: 'MessageRefused', field: 'id' });
       expect(await outbox.cancel(newId())).toBe('unknown');
       expect(await outbox.cancel(id.toUpperCase())).toBe('cancelled');
       expect(await outbox.add(reminder({ id, sendAt }))).toEqual({ id, added: true });

@@ -9,7 +9,7 @@ import {
   withTransaction,
 } from '../../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../../shared/testing/index.ts';
-import { transactionsWithoutContext } from '../../../shared/transaction/running-calls.ts';
+import { runningCalls } from '../../../shared/transaction/running-calls.ts';
 
 const box = await testRelaybox({ url: inject('postgresUrl') });
 afterAll(() => box.close());
@@ -92,7 +92,7 @@ test('a wake beside an open transaction is not repeated', async () => {
 
 // Otherwise each request of a busy server would keep all earlier ones in memory.
 describe('a request behind transactional()', () => {
-  const openLists = () => [...transactionsWithoutContext].map(({ repeatedWakes }) => repeatedWakes);
+  const openLists = () => runningCalls().map(({ transaction }) => transaction.repeatedWakes);
   const request = (work) =>
     middy()
       .use(transactional({ wake: async () => {} }))

@@ -117,6 +117,6 @@ test('a handler that returns when it is cut off gets no warning for the work tha
     return aborted;
   });
   await expect(cutOff).rejects.toThrow('stays in its queue');
-  await expect(write(kept)).rejects.toThrow('the handler has returned');
+  await expect(write(kept)).rejects.toThrow('The transaction has ended');
   expect(warnings()).toEqual([]);
 });

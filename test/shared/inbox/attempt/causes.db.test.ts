@@ -6,7 +6,13 @@ import {
 } from '@opentelemetry/sdk-trace-base';
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
 import { Deadline } from '../../../../shared/core/deadline.ts';
-import { NotYet, Rejected, Throttled, Unavailable } from '../../../../shared/core/errors.ts';
+import {
+  DatabaseUnavailable,
+  NotYet,
+  Rejected,
+  Throttled,
+  Unavailable,
+} from '../../../../shared/core/errors.ts';
 import { CAUSES } from '../../../../shared/inbox/attempt/causes.ts';
 import { hang, stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
@@ -40,7 +46,8 @@ const firstTime = (effect) => {
 
 /**
  * How each cause is brought about, and what must then be seen. `bad` is what the handler does if its messages include
- * the bad one. A batch has a good message behind it. `cut` says whether `onLeaseLost: 'fail'` refuses a retry.
+ * the bad one. A batch has a good message behind it. `cut` says whether `onLeaseLost: 'fail'` refuses a retry,
+ * and lists what else then happens.
  */
 const cases = {
   'no connection': {
@@ -58,7 +65,21 @@ const cases = {
     kind: 'unavailable',
     alone: ['released', 'the run ended'],
     inBatch: ['released', 'released', 'the run ended'],
-    cut: false,
+    cut: ['the run ended'],
+  },
+  'connection lost': {
+    arrange: () => ({ bad: throwing(new DatabaseUnavailable('The connection failed')) }),
+    kind: 'failed',
+    alone: ['waits for a retry'],
+    inBatch: ['waits for a retry', 'handled', 'the batch was halved'],
+    cut: true,
+  },
+  'disk full': {
+    arrange: () => ({ bad: throwing(new Error('wrapped', { cause: { number: 1105 } })) }),
+    kind: 'failed',
+    alone: ['refunded', 'the type is unavailable'],
+    inBatch: ['refunded', 'released', 'the batch was halved', 'the type is unavailable'],
+    cut: ['the type is unavailable'],
   },
   'not started': {
     arrange: () => ({ keepLeased: (_messages, _asked, work) => work(() => AbortSignal.abort()) }),
@@ -236,7 +257,7 @@ describe.each(Object.entries(cases))('after the cause "%s"', (_, { arrange, kind
 
   test(`onLeaseLost: 'fail' ${cut ? 'refuses a retry' : 'changes nothing'}`, async () => {
     expect(await handleOnce(['bad'], arrange, { onLeaseLost: 'fail' })).toEqual(
-      cut ? ['not retried'] : alone,
+      cut ? ['not retried', ...(cut === true ? [] : cut)] : alone,
     );
   });
 });

@@ -36,17 +36,16 @@ it('commits the writes and the messages, then wakes, then resolves to the result
   expect([await db.effects.all(), await db.count('outbox')]).toEqual([['a'], 1]);
 });
 
-it('says to leave out tx where a box is bound to it, and the transaction goes on', async () => {
-  await withTransaction(async ({ tx, outbox, inbox }) => {
+it('says to leave out tx where a box is bound to it', async () => {
+  const call = withTransaction(async ({ tx, outbox, inbox }) => {
     for (const call of [outbox.add, outbox.cancel, inbox.add])
       await expect(call(tx, message)).rejects.toMatchObject({
         code: 'RELAYBOX_MESSAGE_REFUSED',
         field: 'tx',
         stack: expect.stringMatching(/^MessageRefused: Call \w+box\.\w+\(\w+\) without tx\./),
       });
-    await outbox.add(message);
   }, options);
-  expect(await db.count('outbox')).toBe(1);
+  await expect(call).rejects.toMatchObject({ name: 'TransactionError', cause: { field: 'tx' } });
 });
 
 it('rolls back only the call that throws, and rejects with its error', async () => {
