@@ -2,7 +2,7 @@
  * On SQL Server, TypeORM builds days and times in the process's zone, and makes its own pool send them so. `tx` sends
  * them in UTC. It cannot follow TypeORM, because that would shift the instants that earlier releases have stored.
  */
-import { warnOnce } from '../core/warn.ts';
+import { ConfigurationError } from '../core/errors.ts';
 
 /** Public members of a `DataSource`. `TypeOrmDataSource` does not ask for them, so a stand-in may lack them. */
 interface Described {
@@ -11,14 +11,15 @@ interface Described {
 }
 
 const OTHER_ZONE =
-  "On SQL Server, tx sends and reads dates in UTC, but TypeORM converts them in this process's time zone. So a date column can be off by a day, and a time column by hours. Run the process with TZ=UTC, as Lambda does.";
+  "On SQL Server, tx sends and reads dates in UTC, but TypeORM converts them in this process's time zone. So a date column could be off by a day, and a time column by hours. Run the process with TZ=UTC, as Lambda does. If TypeORM's own pool has stored datetime values in local time, convert those to UTC first.";
 
-/** Warns if an entity's days or times would differ between `tx` and the data source's own pool. */
-export function warnOfOtherZone(dataSource: object): void {
+/** Throws if an entity's days or times would differ between `tx` and the data source's own pool. */
+export function refuseOtherZone(dataSource: object): void {
   const { options, entityMetadatas = [] } = dataSource as Described;
   if (options?.type !== 'mssql' || options.options?.useUTC || runsInUtc()) return;
   const columns = entityMetadatas.flatMap((entity) => entity.columns);
-  if (columns.some(({ type }) => type === 'date' || type === 'time')) warnOnce(OTHER_ZONE);
+  if (columns.some(({ type }) => type === 'date' || type === 'time'))
+    throw new ConfigurationError(OTHER_ZONE);
 }
 
 /** London agrees with UTC only in winter, so this looks at January and July. */
