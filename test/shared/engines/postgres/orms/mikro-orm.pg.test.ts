@@ -8,7 +8,6 @@ import {
 } from '../../../../../shared/lambda/postgres/index.ts';
 import { readSettings } from '../../../../../shared/lambda/settings/environment.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
-import { watchWarnings } from '../../../../support/warnings.ts';
 
 const db = await createMigratedDatabase();
 await db.pool.query(
@@ -33,8 +32,8 @@ function ormWith(options = {}) {
   return orm;
 }
 
-const run = (orm, work) =>
-  withTransaction(async ({ tx }) => await work(await mikroOrmManager(orm, tx), tx), { settings });
+const run = (orm, work, options?) =>
+  withTransaction(async ({ tx }) => await work(await mikroOrmManager(orm, tx, options), tx), { settings });
 
 test('every way to read stays in the transaction, although the ORM has connections and a replica', async () => {
   const onCreateConnection = vi.fn();
@@ -79,10 +78,14 @@ test('the schema in the URL counts before the ORM has connected', async () => {
   expect((await db.pool.query('SELECT FROM acme.shop')).rowCount).toBe(1);
 });
 
-test('warns that it skips a hook for each borrowed connection', async () => {
-  const warnings = watchWarnings();
-  await run(ormWith({ onReserveConnection() {} }), String);
-  expect(warnings()).toEqual([expect.stringMatching(/onReserveConnection.*SET LOCAL/)]);
+test('refuses a hook for each borrowed connection, unless the call accepts the skip', async () => {
+  const orm = ormWith({ onReserveConnection() {} });
+  const insert = (em) => em.insert(Shop, { id: 'a' });
+  await expect(run(orm, insert)).rejects.toThrow(/onReserveConnection.*SET LOCAL.*skipHook/);
+  await expect(run(orm, insert, { skipHooks: true })).rejects.toThrow('skipHooks');
+  expect((await db.pool.query('TABLE shop')).rows).toEqual([]);
+  await run(orm, insert, { skipHook: true });
+  expect((await db.pool.query('TABLE shop')).rows).toEqual([{ id: 'a' }]);
 });
 
 test('refuses settings that would stay on the connection', async () => {

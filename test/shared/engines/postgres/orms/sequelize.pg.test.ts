@@ -1,6 +1,6 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { DataTypes, QueryTypes, Sequelize } from 'sequelize';
-import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import {
   closeConnections,
   sequelizeOn,
@@ -8,7 +8,6 @@ import {
 } from '../../../../../shared/lambda/postgres/index.ts';
 import { readSettings } from '../../../../../shared/lambda/settings/environment.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
-import { watchWarnings } from '../../../../support/warnings.ts';
 
 const [db, other] = await Promise.all([createMigratedDatabase(), createMigratedDatabase()]);
 afterAll(() => closeConnections().then(() => Promise.all([db.drop(), other.drop()])));
@@ -99,10 +98,17 @@ test('a transaction works with prependSearchPath', async () => {
   expect((await db.pool.query('SELECT FROM acme.notes')).rowCount).toBe(1);
 });
 
-test('warns that it skips a hook for each borrowed connection', async () => {
-  const warnings = watchWarnings();
-  await service(unconnected({ hooks: { afterPoolAcquire() {} } }))(String);
-  expect(warnings()).toEqual([expect.stringMatching(/afterPoolAcquire.*SET LOCAL/)]);
+test('refuses a hook for each borrowed connection, unless the call accepts the skip', async () => {
+  const afterPoolAcquire = vi.fn();
+  const sequelize = unconnected({ hooks: { afterPoolAcquire } });
+  const settings = readSettings({ RELAYBOX_DATABASE_URL: db.url });
+  const select = (options?: object) =>
+    withTransaction(async ({ tx }) => (await sequelizeOn(sequelize, tx, options)).query('SELECT 1'), {
+      settings,
+    });
+  await expect(select()).rejects.toThrow(/afterPoolAcquire.*SET LOCAL.*skipHook/);
+  await select({ skipHook: true });
+  expect(afterPoolAcquire).not.toHaveBeenCalled();
 });
 
 test("a query ignores another message's transaction that useCLS offers, and joins its own", async () => {

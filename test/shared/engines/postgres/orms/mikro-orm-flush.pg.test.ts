@@ -1,0 +1,162 @@
+import middy from '@middy/core';
+import { defineEntity, MikroORM, p } from '@mikro-orm/postgresql';
+import { afterAll, beforeEach, describe, expect, inject, test, vi } from 'vitest';
+import { Rejected } from '../../../../../shared/index.ts';
+import {
+  inboxBatchHandler,
+  inboxHandler,
+  mikroOrmManager,
+  sqsConsumer,
+  transactional,
+  withTransaction,
+} from '../../../../../shared/lambda/postgres/index.ts';
+import { testRelaybox } from '../../../../../shared/testing/index.ts';
+
+const box = await testRelaybox({
+  url: inject('postgresUrl'),
+  migrations: 'CREATE TABLE shop (id text PRIMARY KEY, name text UNIQUE)',
+});
+afterAll(() => box.close());
+beforeEach(async () => {
+  await box.reset();
+  await box.query("TRUNCATE shop; INSERT INTO shop VALUES ('old', 'old')");
+});
+
+const Shop = defineEntity({ name: 'Shop', properties: { id: p.text().primary(), name: p.text() } });
+const orm = new MikroORM({ entities: [Shop], dbName: 'unused' });
+const beforeFlush = vi.fn();
+orm.em.getEventManager().registerSubscriber({ beforeFlush });
+
+const create = (em, id: string, name = id) => void em.create(Shop, { id, name });
+const names = async () => (await box.query('SELECT name FROM shop ORDER BY 1')).map(({ name }) => name);
+const ignore = () => undefined;
+
+const withMessage =
+  (work) =>
+  async ({ tx, outbox }) => {
+    await outbox.add({ destination: 'shops', messageType: 'opened', payload: {} });
+    await work(await mikroOrmManager(orm, tx), tx);
+  };
+const produce = (work) => withTransaction(withMessage(work), { context: box.context() });
+const asHandler = (work) => (_, tools) => withMessage(work)(tools);
+const deliver = (handler) => box.deliver(handler, 'due', {});
+
+describe.each(
+  Object.entries({
+    withTransaction: produce,
+    'transactional()': (work) =>
+      middy()
+        .use(transactional())
+        .handler((_, { relaybox }) => withMessage(work)(relaybox))({}, box.context()),
+    'a handler': (work) => deliver(inboxHandler({ messageType: 'due' }, asHandler(work))),
+    'a batch': (work) => deliver(inboxBatchHandler({ messageType: 'due' }, asHandler(work))),
+    'a consumer': (work) => deliver(sqsConsumer({}, asHandler(work))),
+    onFailed: (work) =>
+      deliver(
+        inboxHandler({ messageType: 'due', onFailed: asHandler(work) }, () =>
+          Promise.reject(new Rejected('no')),
+        ),
+      ),
+  }),
+)('in %s', (_, run) => {
+  test('unflushed changes of a manager and its forks commit with the message', async () => {
+    await run(async (em) => {
+      create(em, 'a');
+      create(em.fork().fork(), 'b');
+      (await em.fork().findOne(Shop, 'old')).name = 'renamed';
+    });
+    expect(await names()).toEqual(['a', 'b', 'renamed']);
+    expect(await box.added()).toHaveLength(1);
+  });
+
+  test('a flush that fails commits nothing', async () => {
+    await run((em) => {
+      create(em, 'a');
+      create(em.fork(), 'b', 'old');
+    }).catch(ignore);
+    expect([await names(), await box.added()]).toEqual([['old'], []]);
+  });
+
+  test('nothing is flushed before a rollback', async () => {
+    beforeFlush.mockClear();
+    await run((em) => {
+      create(em, 'a');
+      throw new Error('no');
+    }).catch(ignore);
+    expect(beforeFlush).not.toHaveBeenCalled();
+  });
+});
+
+test('a flush can be the first use of the transaction', async () => {
+  await withTransaction(async ({ tx }) => create(await mikroOrmManager(orm, tx), 'a'), {
+    context: box.context(),
+  });
+  expect(await names()).toEqual(['a', 'old']);
+});
+
+test('a transaction that cannot commit any more is not flushed', async () => {
+  beforeFlush.mockClear();
+  const work = (em, tx) => tx.query('BEGIN').then(() => create(em, 'a'));
+  await expect(produce(work)).rejects.toThrow('still open');
+  expect(beforeFlush).not.toHaveBeenCalled();
+});
+
+test('what a nested transaction has rolled back stays undone', async () => {
+  await produce(async (em) => {
+    await em
+      .transactional((inner) => {
+        create(inner, 'undone');
+        create(inner.fork(), 'undone too');
+        throw new Error('no');
+      })
+      .catch(ignore);
+    await em.transactional((inner) => {
+      create(inner, 'a');
+      create(inner.fork(), 'b');
+    });
+  });
+  expect(await names()).toEqual(['a', 'b', 'old']);
+});
+
+test('clear discards changes, and the manager is flushed after its next use', async () => {
+  await produce((em) => {
+    create(em, 'discarded');
+    em.clear();
+    create(em, 'a');
+  });
+  expect(await names()).toEqual(['a', 'old']);
+});
+
+test('a flush whose error was caught is not repeated', async () => {
+  await produce(async (em) => {
+    create(em, 'taken', 'old');
+    await em.flush().catch(ignore);
+  });
+  expect([await names(), (await box.added()).length]).toEqual([['old'], 1]);
+});
+
+test('a change after a failed flush is not dropped in silence', async () => {
+  const work = async (em) => {
+    create(em, 'taken', 'old');
+    await em.flush().catch(ignore);
+    create(em, 'a');
+  };
+  await expect(produce(work)).rejects.toThrow('duplicate key');
+  expect(await box.added()).toEqual([]);
+});
+
+test.each([
+  ['a fork', (em, shop) => em.fork().remove(shop).flush()],
+  ['a nested transaction', (em, shop) => em.transactional((inner) => void inner.remove(shop))],
+  ['the manager, unflushed beside a copy', (em, shop) => em.fork({ clear: false }) && em.remove(shop)],
+])('a row that %s deletes does not come back', async (_, remove) => {
+  await produce(async (em) => remove(em, await em.findOne(Shop, 'old')));
+  expect(await names()).toEqual([]);
+});
+
+test('the forks of a stream are not kept', async () => {
+  await box.query('INSERT INTO shop SELECT n, n FROM generate_series(1, 20) n');
+  beforeFlush.mockClear();
+  await produce((em) => Array.fromAsync(em.stream(Shop)));
+  expect(beforeFlush).toHaveBeenCalledTimes(1);
+});
