@@ -6,7 +6,6 @@ import { asPool, inboxHandler } from '../../../../shared/lambda/postgres/index.t
 import { testRelaybox } from '../../../../shared/testing/index.ts';
 import { orms, prisma } from '../../../support/orms.ts';
 import { generatePrisma } from '../../../support/prisma.ts';
-import { watchWarnings } from '../../../support/warnings.ts';
 
 const [six, seven] = await Promise.all([generatePrisma(6), generatePrisma(7)]);
 const box = await testRelaybox({ url: inject('postgresUrl'), migrations: 'CREATE TABLE orders (id text)' });
@@ -83,12 +82,10 @@ const ways = {
 };
 const read = async (db) => await db.run('SELECT 1 AS one');
 
-/** Handles one message of a new type, and returns that type. */
-async function handle(work) {
-  const messageType = crypto.randomUUID();
+/** Handles one message of this type. */
+async function handle(work, messageType: string = crypto.randomUUID()) {
   const handler = inboxHandler({ messageType }, async (_, { tx }) => void (await work(tx)));
   expect(await box.deliver(handler, messageType, {})).toMatchObject({ outcome: 'processed' });
-  return messageType;
 }
 
 describe.each(libraries)('$name', (library) => {
@@ -99,16 +96,13 @@ describe.each(libraries)('$name', (library) => {
   }
 
   describe.each(Object.entries(ways))('%s', (_, write) => {
-    test.each(['cold', 'warm'])('on a %s pool of its own gets a warning', async (state) => {
-      const warnings = watchWarnings();
+    test.each(['cold', 'warm'])('on a %s pool of its own is rejected', async (state) => {
       const db = await open(3);
       if (state === 'warm') await handle(() => read(db));
-      const type = await handle(() => write(db));
-      expect(warnings()).toEqual([expect.stringContaining(type)]);
+      await expect(handle(() => write(db), 'writer')).rejects.toThrow('While handling "writer"');
     });
 
     test('on a contended pool names the writer, and not the reader that it waits for', async () => {
-      const warnings = watchWarnings();
       const db = await open(1);
       const [holding, waiting, written] = [1, 2, 3].map(() => Promise.withResolvers());
       const reader = handle(async () => {
@@ -120,19 +114,20 @@ describe.each(libraries)('$name', (library) => {
         await written.promise;
       });
       await holding.promise;
-      const type = await handle(() => {
+      const writer = handle(() => {
         setImmediate(waiting.resolve);
         return write(db).finally(written.resolve);
-      });
-      await reader;
-      expect(warnings()).toEqual([expect.stringContaining(type)]);
+      }, 'writer');
+      // The call that ends first reports it.
+      const errors = (await Promise.allSettled([reader, writer])).flatMap(
+        ({ reason }) => reason?.message ?? [],
+      );
+      expect(errors.join().match(/While handling "[^"]+"/g)).toEqual(['While handling "writer"']);
     });
 
     if (library.inside) {
-      test('on tx gets none', async () => {
-        const warnings = watchWarnings();
+      test('on tx passes', async () => {
         await handle(async (tx) => write(await library.inside(tx)));
-        expect(warnings()).toEqual([]);
       });
     }
   });

@@ -16,8 +16,8 @@ import { watchWarnings } from '../../../support/warnings.ts';
 
 const INSERT = 'INSERT INTO ledger VALUES (1)';
 
-async function open(url = inject('postgresUrl'), poolOptions = {}) {
-  const box = await testRelaybox({ url, migrations: 'CREATE TABLE ledger (n int)' });
+async function open(url = inject('postgresUrl'), poolOptions = {}, options = {}) {
+  const box = await testRelaybox({ url, ...options, migrations: 'CREATE TABLE ledger (n int)' });
   const pool = new pg.Pool({ connectionString: box.url, max: 1, ...poolOptions }).on('error', () => {});
   onTestFinished(() => pool.end().then(() => box.close()));
   async function handle(messageType, work = () => pool.query(INSERT)) {
@@ -27,8 +27,7 @@ async function open(url = inject('postgresUrl'), poolOptions = {}) {
   return { box, pool, handle, rows: async () => (await box.query('TABLE ledger')).length };
 }
 
-test('each kind of handler gets one warning for its type, and so does withTransaction', async () => {
-  const warnings = watchWarnings();
+test("a write in each kind of handler rejects the box's call, every time", async () => {
   const { box, pool, rows } = await open();
   const write = async () => void (await pool.query(INSERT));
   const handlers = {
@@ -40,17 +39,39 @@ test('each kind of handler gets one warning for its type, and so does withTransa
     ),
   };
   for (const _ of [1, 2]) {
-    for (const [type, handler] of Object.entries(handlers)) await box.deliver(handler, type, {});
-    await withTransaction(write, { context: box.context() });
+    for (const [type, handler] of Object.entries(handlers))
+      await expect(box.deliver(handler, type, {})).rejects.toThrow(`While handling "${type}"`);
   }
-  expect(warnings().map((text) => text.split(',')[0])).toEqual([
-    ...Object.keys(handlers).map((type) => `While handling "${type}"`),
-    'Inside withTransaction',
-  ]);
-  expect(await rows()).toBe(10);
+  expect(await rows()).toBe(8);
 });
 
-test('right code gets no warning', async () => {
+test('runUntilIdle rejects too, even if the handler then fails', async () => {
+  const { box, pool } = await open();
+  const job = { source: 'shop', id: '1', messageType: 'job', payload: {} };
+  await withTransaction(({ inbox }) => inbox.add(job), { context: box.context() });
+  const handler = inboxHandler({ messageType: 'job' }, () => pool.query(INSERT).then(() => expect.fail()));
+  await expect(box.runUntilIdle({ handlers: [handler] })).rejects.toThrow('acceptOutsideWrites: ["job"]');
+});
+
+test.each(['added', 'received', 'failed', 'runUntilIdle', 'reset', 'close'])(
+  "a producer's write rejects the next %s of its own box",
+  async (method) => {
+    const [{ box, pool }, other] = [await open(), await open()];
+    await withTransaction(async () => void (await pool.query(INSERT)), { context: box.context() });
+    await other.box[method]();
+    await expect(box[method]()).rejects.toThrow('Inside withTransaction');
+  },
+);
+
+test('a test can accept the writes of one type', async () => {
+  const warnings = watchWarnings();
+  const { handle, rows } = await open(undefined, {}, { acceptOutsideWrites: ['cached'] });
+  await handle('cached');
+  expect([await rows(), warnings()]).toEqual([1, []]);
+  await expect(handle('charged')).rejects.toThrow('outside tx');
+});
+
+test('right code passes', async () => {
   const warnings = watchWarnings();
   const [{ box, pool, handle }, other] = [await open(), await open()];
   async function send(...texts) {
@@ -78,36 +99,32 @@ test('right code gets no warning', async () => {
 });
 
 test('it goes on until the last box closes', async () => {
-  const warnings = watchWarnings();
   const first = await testRelaybox({ url: inject('postgresUrl') });
   const { box, handle } = await open();
   await first.close();
   await first.close();
-  await handle('second-box');
-  expect(warnings()).toHaveLength(1);
+  await expect(handle('second-box')).rejects.toThrow('outside tx');
   await box.close();
   expect(hasSubscribers('net.client.socket')).toBe(false);
 });
 
-test('it warns under fake timers', async () => {
-  const warnings = watchWarnings();
+test('it works under fake timers', async () => {
   const { pool, handle } = await open();
-  await handle('fake-timers', () => {
+  const handled = handle('fake-timers', () => {
     vi.useFakeTimers();
     return pool.query(INSERT).finally(() => vi.useRealTimers());
   });
-  expect(warnings()).toHaveLength(1);
+  await expect(handled).rejects.toThrow('outside tx');
 });
 
 test('a large result arrives whole, and the write after it is seen', async () => {
-  const warnings = watchWarnings();
   const { pool, handle } = await open();
-  await handle('large', async () => {
+  const handled = handle('large', async () => {
     const { rows } = await pool.query("SELECT repeat('Z', n * n) AS text FROM generate_series(0, 300) n");
     expect(rows.every(({ text }, n) => text === 'Z'.repeat(n * n))).toBe(true);
     await pool.query(INSERT);
   });
-  expect(warnings()).toHaveLength(1);
+  await expect(handled).rejects.toThrow('outside tx');
 });
 
 test.each([
@@ -116,7 +133,7 @@ test.each([
     'an error in the watcher',
     () => vi.spyOn(Session.prototype, 'receive').mockImplementation(() => expect.fail()),
   ],
-])('%s costs only the warning', async (_, damage) => {
+])('%s costs only the report', async (_, damage) => {
   const warnings = watchWarnings();
   const spy = damage();
   onTestFinished(() => spy.mockRestore());
@@ -136,13 +153,10 @@ test('a pool with TLS works unwatched', async () => {
 });
 
 test('a call that makes very many promises is no longer followed, but the next call is', async () => {
-  const warnings = watchWarnings();
   const { pool, handle } = await open();
   await handle('report', async () => {
     for (let n = 0; n < 100_000; n++) await Promise.resolve();
     await pool.query(INSERT);
   });
-  expect(warnings()).toEqual([]);
-  await handle('report');
-  expect(warnings()).toHaveLength(1);
+  await expect(handle('report')).rejects.toThrow('outside tx');
 });
