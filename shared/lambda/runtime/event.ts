@@ -4,7 +4,6 @@
  */
 import { ConfigurationError } from '../../core/errors.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
-import { warnOnce } from '../../core/warn.ts';
 import { asObject } from '../../message/envelope/json.ts';
 import { UNREADABLE_TYPE } from '../../message/envelope/names.ts';
 import type { SqsRecord } from '../../message/envelope/record.ts';
@@ -18,16 +17,27 @@ const DATA_FIELDS = [
   ...['detail', 'body', 'Message', 'data', 'payload'],
 ];
 
-/** True for an event that only asks to look for due work. A schedule may send any input that carries no data. */
+/** True for an event that has no data where a trigger or an envelope would put it. */
 export function isSweep(event: unknown): boolean {
-  if (carriesData(event)) return false;
-  // A bare payload looks like a schedule's input, so a trigger that sends one must not go unnoticed.
-  const isUnknown = (name: string) => name !== 'sweep' && !DATA_FIELDS.includes(name);
-  if (!isScheduled(event) && Object.keys(asObject(event) ?? {}).some(isUnknown))
-    warnOnce(
-      'An event with unknown fields counts as a sweep, and its content is ignored. Send messages through an SQS queue, or with inbox.add. In relaybox local, invoke the message type instead of the function.',
-    );
-  return true;
+  return !carriesData(event);
+}
+
+/**
+ * Call it after a sweep, in a function that people may send messages to. A bare payload looks like a schedule's input,
+ * so the sweep must run. But success would make its sender delete it.
+ */
+export function refuseBarePayload(event: unknown, who: string): void {
+  if (!isBarePayload(event)) return;
+  throw new ConfigurationError(
+    `${who} was invoked with content that it cannot take as a message. It has only run a sweep. Send messages through an SQS queue, or with inbox.add. In relaybox local, invoke the message type instead of the function. Let a schedule or a warmer send {"sweep":true}.`,
+  );
+}
+
+function isBarePayload(event: unknown): boolean {
+  const fields = asObject(event);
+  if (!fields) return event !== '' && !isEmpty(event);
+  if (fields['sweep'] === true || isScheduled(event)) return false;
+  return Object.keys(fields).some((name) => name !== 'sweep' && !DATA_FIELDS.includes(name));
 }
 
 function carriesData(event: unknown): boolean {
@@ -72,6 +82,12 @@ export function wrongEvent(event: unknown, who: string, takes: string): Configur
   return new ConfigurationError(
     `${who} was invoked with ${kindOf(event)}, but it expects ${takes}. Send other events to an SQS queue, and read that queue with an inbox or an sqsConsumer. For another broker, such as Amazon MQ or Kafka, call inbox.add in a function of your own: see docs/guides/use-your-own-publisher.md#receive-from-another-broker`,
   );
+}
+
+/** Like `recordsOf`, but any other event has none. */
+export function sqsRecordsIn(event: unknown): SqsRecord[] {
+  const entries = asObject(event)?.['Records'];
+  return Array.isArray(entries) ? entries.filter(isSqsRecord) : [];
 }
 
 function isSqsRecord(entry: unknown): entry is SqsRecord {

@@ -67,15 +67,26 @@ test.each([
   {},
   { sweep: true },
   { sweep: true, env: 'prod' },
-  { source: 'my-cron' },
   { Records: [] },
-  'tick',
+  null,
   { source: 'aws.scheduler', detail: { job: 'sweep' } },
   { source: 'aws.events', 'detail-type': 'Scheduled Event', detail: {} },
   { source: 'aws.scheduler', 'detail-type': 'Scheduled Event', detail: '{}' },
 ])('%j is a sweep', async (event) => {
   for (const invoke of sweeping) await expect(invoke(event)).resolves.toBeDefined();
 });
+
+test.each([{ orderId: 'secret' }, { orderId: 'secret', data: {} }, 'secret', 17])(
+  'the bare payload %j fails its invocation, after the sweep',
+  async (event) => {
+    const { record, message } = records.find((each) => each.message);
+    await ingest({ Records: [record] });
+    const handler = inboxHandlerFor(lambdaEngine)({ messageType: message.messageType, settings }, () => {});
+    for (const invoke of [handler, ingest])
+      await expect(invoke(event)).rejects.toThrow(/^(?!.*secret).*\{"sweep":true\}/);
+    expect(await db.rows('inbox')).toMatchObject([{ state: 2 }]);
+  },
+);
 
 test('the migrate function refuses batches of records', async () => {
   for (const event of [{ Records: [recordOf('{}')] }, { records: [] }, [recordOf('{}')]])

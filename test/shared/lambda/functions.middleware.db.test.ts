@@ -13,7 +13,7 @@ import {
 } from '../../../shared/lambda/functions/transactional.ts';
 import { withTransactionFor } from '../../../shared/lambda/functions/with-transaction.ts';
 import { closeConnections, sharedConnections } from '../../../shared/lambda/runtime/connections.ts';
-import { readSettings } from '../../../shared/lambda/settings/environment.ts';
+import { readSettings, type Settings } from '../../../shared/lambda/settings/environment.ts';
 import type { Mapping } from '../../../shared/message/envelope/mapping.ts';
 import type { SqsRecord } from '../../../shared/message/envelope/record.ts';
 import { engine } from '../../support/engine/engine.ts';
@@ -158,6 +158,26 @@ describe("a consumer's response", () => {
     expect(await invoke([partialBatch], consumer, records)).toEqual(failed('a'));
     expect(warnings()).toEqual([expect.stringContaining('sqs-partial-batch-failure')]);
     expect(await db.effects.all()).toEqual(['good']);
+  });
+});
+
+describe.each([
+  ['a consumer', (broken: Settings) => sqsConsumerFor(lambdaEngine)({ settings: broken }, () => {})],
+  ['ingest', (broken: Settings) => ingestFor(lambdaEngine)({ settings: broken })],
+])('%s whose tables are missing', (_, create) => {
+  const broken = create({ ...settings, tables: { schema: 'missing' } });
+  const records = [record('a'), record('b')];
+
+  test("keeps its batch behind middy's error handler", async () => {
+    const errorHandler = {
+      onError: (request) => void Object.assign(request, { response: { statusCode: 500 } }),
+    };
+    expect(await invoke([errorHandler], broken, records)).toEqual(failed('a', 'b'));
+  });
+
+  test('throws without middy, and asks Lambda for no callback', async () => {
+    await expect(broken({ Records: records })).rejects.toMatchObject({ code: 'RELAYBOX_SCHEMA' });
+    expect(broken).toHaveLength(2);
   });
 });
 
