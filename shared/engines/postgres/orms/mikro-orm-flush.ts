@@ -1,5 +1,6 @@
 /** Finds the managers that may hold a change for `tx`. MikroORM keeps no list of a manager's forks. */
 import { isDeepStrictEqual } from 'node:util';
+import { TransactionError } from '../../../core/errors.ts';
 
 type Work = (manager: Flushable) => unknown;
 
@@ -15,11 +16,15 @@ interface Methods {
 
 /** An `EntityManager`, as far as its changes go. */
 export interface Flushable extends Methods {
-  getComparator(): { prepareEntity(entity: object): object };
+  getComparator(): {
+    prepareEntity(entity: object): object;
+    matching(type: object, first: object, second: object): boolean;
+  };
   getUnitOfWork(useContext: false): {
     getIdentityMap(): Iterable<object>;
     getPersistStack(): Set<object>;
     getRemoveStack(): Set<object>;
+    getOriginalEntityData(entity: object): object | undefined;
     unsetIdentity(entity: object): void;
   };
 }
@@ -28,9 +33,14 @@ interface State {
   readonly parent: State | undefined;
   /** Set on the fork of `transactional()`. MikroORM has flushed that fork itself, or has rolled it back. */
   ended?: 'committed' | 'rolled back';
-  /** What it held when its last flush failed. */
+  /** What it held when the application was told that all its changes had failed. */
   failedWith?: unknown;
+  /** Its entities have kept changes from a `transactional()` that was rolled back. */
+  holdsUndone?: boolean;
 }
+
+const MIXED_CHANGES =
+  'A MikroORM manager has unflushed changes, and others from an em.transactional() that was rolled back. A flush would write both, so nothing was committed. Flush before that transaction, and call em.clear() when you catch its error';
 
 /** A lent manager and all its forks. */
 export class Forks {
@@ -51,6 +61,7 @@ export class Forks {
       if (state.ended || isRolledBack(state)) continue;
       // The application has caught the error of these very changes, and has gone on without them.
       if (state.failedWith && isDeepStrictEqual(state.failedWith, contentOf(manager))) continue;
+      if (state.holdsUndone && !isFlushed(manager)) throw new TransactionError(MIXED_CHANGES);
       this.#forgetDeleted(manager);
       await manager.flush();
     }
@@ -68,9 +79,10 @@ export class Forks {
       clear: () => {
         methods.clear.call(manager);
         this.#inUse.delete(manager);
+        forgetFailure(state);
       },
       flush: () => this.#flushOne(manager, state),
-      transactional: (work, options) => this.#transactional(manager, work, options),
+      transactional: (work, options) => this.#transactional(manager, state, work, options),
     };
     return Object.assign(manager, wrapped);
   }
@@ -85,24 +97,32 @@ export class Forks {
       state.failedWith = contentOf(manager);
       throw error;
     }
-    state.failedWith = undefined;
+    forgetFailure(state);
     for (const entity of removed) this.#deleted.add(entity);
   }
 
-  async #transactional(manager: Flushable, work: Work, options: object | undefined): Promise<unknown> {
-    let state: State | undefined;
-    let ended: State['ended'] = 'rolled back';
+  async #transactional(manager: Flushable, state: State, work: Work, options?: object): Promise<unknown> {
+    const before = contentOf(manager);
+    const wasFlushed = isFlushed(manager);
+    let inner: State | undefined;
     const noteFork: Work = (fork) => {
       // A transaction that joins another gets no fork.
-      if (fork !== manager) state = this.#inUse.get(fork.getContext(false));
+      if (fork !== manager) inner = this.#inUse.get(fork.getContext(false));
       return work(fork);
     };
     try {
       const result = await this.#methods.transactional.call(manager, noteFork, options);
-      ended = 'committed';
+      if (inner) inner.ended = 'committed';
       return result;
-    } finally {
-      if (state) state.ended = ended;
+    } catch (error) {
+      if (inner) inner.ended = 'rolled back';
+      // The fork shares the manager's entities, and MikroORM does not restore them.
+      const after = contentOf(manager);
+      if (!isDeepStrictEqual(before, after)) {
+        state.holdsUndone = true;
+        state.failedWith = wasFlushed ? after : undefined;
+      }
+      throw error;
     }
   }
 
@@ -117,6 +137,21 @@ export class Forks {
 
 function isRolledBack({ ended, parent }: State): boolean {
   return ended === 'rolled back' || (parent !== undefined && isRolledBack(parent));
+}
+
+function forgetFailure(state: State): void {
+  state.failedWith = undefined;
+  state.holdsUndone = false;
+}
+
+function isFlushed(manager: Flushable): boolean {
+  const unit = manager.getUnitOfWork(false);
+  const comparator = manager.getComparator();
+  if (unit.getPersistStack().size > 0 || unit.getRemoveStack().size > 0) return false;
+  return [...unit.getIdentityMap()].every((entity) => {
+    const stored = unit.getOriginalEntityData(entity);
+    return !stored || comparator.matching(entity.constructor, stored, comparator.prepareEntity(entity));
+  });
 }
 
 function contentOf(manager: Flushable): unknown {

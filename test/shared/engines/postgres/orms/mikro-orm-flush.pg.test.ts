@@ -118,6 +118,36 @@ test('what a nested transaction has rolled back stays undone', async () => {
   expect(await names()).toEqual(['a', 'b', 'old']);
 });
 
+describe("a change to the manager's entity in a nested transaction that rolls back", () => {
+  async function renameAndFail(em) {
+    const shop = await em.findOne(Shop, 'old');
+    await em
+      .transactional(() => {
+        shop.name = 'undone';
+        throw new Error('no');
+      })
+      .catch(ignore);
+  }
+
+  test('is not flushed', async () => {
+    await produce(renameAndFail);
+    expect([await names(), (await box.added()).length]).toEqual([['old'], 1]);
+  });
+
+  test('is refused beside another change, unless the manager was cleared in between', async () => {
+    await expect(produce((em) => renameAndFail(em).then(() => create(em, 'a')))).rejects.toThrow(
+      'em.clear()',
+    );
+    expect(await box.added()).toEqual([]);
+    await produce(async (em) => {
+      await renameAndFail(em);
+      em.clear();
+      create(em, 'a');
+    });
+    expect(await names()).toEqual(['a', 'old']);
+  });
+});
+
 test('clear discards changes, and the manager is flushed after its next use', async () => {
   await produce((em) => {
     create(em, 'discarded');
