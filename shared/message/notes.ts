@@ -8,6 +8,7 @@ const NOTES = {
     'Skipped a message that has the same id as an earlier message but a different type or payload',
   ],
   Dropped: ['warn', 'Dropped a message whose type is not in messageTypes'],
+  Failed: ['error', 'Stored a message as Failed, because another message has its id'],
   HopLimit: ['error', 'Rejected a message that exceeded the hop limit'],
   Unreadable: ['error', 'A record could not be read'],
 } as const;

@@ -42,6 +42,23 @@ export function adding(it: DefineCase<FullInboxHarness>): void {
     assert.deepEqual(await claimIds(store), [ingested.externalMessageId, fresh.externalMessageId]);
   });
 
+  withAdd(
+    'promise 4: a duplicate with another type is told from one with another payload',
+    async ({ store }) => {
+      const row = await ingestOne(store);
+      const transaction = await begin(store);
+      const told: (boolean | undefined)[] = [];
+      for (const again of [row, { ...row, payload: '"other"' }, { ...row, messageType: 'another.type' }]) {
+        const added = await store.add(transaction, [again], {
+          differs: (_, otherType) => told.push(otherType),
+        });
+        assert.deepEqual(added, [false]);
+      }
+      await transaction.commit();
+      assert.deepEqual(told.map(Boolean), [false, true]);
+    },
+  );
+
   for (const ending of ['commit', 'rollback'] as const) {
     withAdd(
       `promise 4: a second add of a message waits until the first ends in a ${ending}`,

@@ -4,7 +4,7 @@ import type { IngestResult, NewInboxRow } from '../../../inbox/store/store.ts';
 import { digestFrom, digestHex } from '../digest.ts';
 import { duplicateKey, retried } from '../driver/connection-errors.ts';
 import type { Database, InboxDatabase } from '../driver/database.ts';
-import { besides, committed, taking, writing } from '../hints.ts';
+import { besides, committed, writing } from '../hints.ts';
 import type { Names } from '../names.ts';
 import { legacyIdentity } from '../schema/legacy-identity.ts';
 import { ascending, atomically, now } from '../sql.ts';
@@ -19,6 +19,8 @@ import { distinctKeys, lockKeys, refreshKeys } from './keys.ts';
  *
  * If two insert one message at the same instant, the second gets 2601 and runs again. Range locks would avoid that retry,
  * but digests are random, so unrelated ingests would wait for each other.
+ *
+ * The comparison waits for a locked row, or another type would pass for a repeat. It runs after the commit, so it holds no lock.
  */
 function ingestSql(names: Names): string {
   const copied = `[Id], [Consumer], [Source], [ExternalMessageId], [MessageType], [Payload], [Headers], [CorrelationId],
@@ -45,7 +47,7 @@ FROM OPENJSON(@p2) WITH ([identity] CHAR(64), [n] INT, [id] UNIQUEIDENTIFIER, [c
   [correlationId] NVARCHAR(200), [partitionKey] NVARCHAR(200), [maxRetries] INT, [failedReason] NVARCHAR(MAX)) AS r;${ascending('@input', 'Identity', '@identity', insert)}${refreshKeys(names, { quiet: true })}`)}
 SELECT IIF(a.[Id] IS NULL, 0, 1) AS [added], CASE WHEN a.[Id] IS NULL THEN (
   SELECT TOP (1) IIF((i.[ErasedAtUtc] IS NULL AND ${differs('Payload')}) OR ${differs('MessageType')}, 1, 0)
-  FROM ${names.inbox} AS i ${taking} WHERE i.[Identity] = r.[Identity]) END AS [differs]
+  FROM ${names.inbox} AS i ${writing} WHERE i.[Identity] = r.[Identity]) END AS [differs]
 FROM @input AS r LEFT JOIN @added AS a ON a.[Id] = r.[Id]
 ORDER BY r.[n];`;
 }

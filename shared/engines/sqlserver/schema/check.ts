@@ -1,5 +1,5 @@
 import { SchemaError } from '../../../core/errors.ts';
-import { type Needs, needs, rightsOf } from '../../common/grants.ts';
+import { type Needs, needs, rightsOf, SELECT_KINDS } from '../../common/grants.ts';
 import { type Drift, refuseDrift, sequenceBehind } from '../../common/migration/drift.ts';
 import {
   lookRefused,
@@ -66,7 +66,7 @@ export function permissionsOf(names: Names, needed: Needs): { object: string; pe
         { object, permission: 'SELECT' },
         { object, permission: privilege },
       ];
-    return { object, permission: privilege.replace(' (id)', '') };
+    return { object, permission: privilege === SELECT_KINDS ? 'SELECT' : privilege };
   });
 }
 

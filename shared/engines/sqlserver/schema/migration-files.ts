@@ -12,6 +12,7 @@ export const migrationFiles = [
   '0010_owners.sql',
   '0011_jobs.sql',
   '0012_traffic.sql',
+  '0013_one_type.sql',
 ] as const;
 
 /** The schema version that this build works with. */
