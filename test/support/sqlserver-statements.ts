@@ -63,6 +63,8 @@ export async function outboxStatements(names = usualNames, answering = asGiven):
   await sqlServerProducer(names).insert(recording('producer add', sent, [], answering), [row], {
     serializeKeys: true,
   });
+  const kind = { id: row.id, destination: MARK, type: MARK };
+  await sqlServerProducer(names).kindsOf?.(recording('producer kinds', sent, [kind], answering), [row.id]);
   await run('survey', (store) => store.survey({ failedKeys: true }));
   await run('lease', (store) => store.lease({ destination: MARK, limit: 8, leaseMs: 30_000 }));
   await run('lease named', (store) =>

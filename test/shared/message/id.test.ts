@@ -29,6 +29,32 @@ test('a key without a fixed meaning is refused', () => {
   expect(() => messageId('order', '\ud800')).toThrow(MessageRefused);
 });
 
+test.each<[unknown, string]>([
+  [undefined, 'undefined'],
+  [null, 'null'],
+  [Number.NaN, 'NaN'],
+  [new Date(0), 'a Date'],
+  [JSON.parse('820982911946154508'), 'a number beyond 2^53'],
+  [-(2 ** 53), 'a number beyond 2^53'],
+  [{ secret: 1 }, 'an object'],
+  [Object.create(null), 'an object'],
+  [Promise.resolve('a'), 'an object'],
+  [new Map(), 'an object'],
+  [['a', undefined], 'undefined'],
+  [() => 'a', 'a function'],
+  [Buffer.from([0xff]), 'a Buffer'],
+])('a part that many messages could share is refused (%#)', (part, cause) => {
+  const actual = expect.stringContaining(`built from ${cause}`);
+  const refusal = { name: 'MessageRefused', actual, message: expect.stringContaining('part 2') };
+  expect(() => messageId('a', part as never)).toThrow(expect.objectContaining(refusal));
+});
+
+test('a part whose text identifies it gives the id of that text', () => {
+  const texts = ['', 'undefined', '[object Object]', Buffer.from('a'), new URL('http://127.0.0.1/a')];
+  for (const part of [...texts, 0, 1.5, Number.MAX_SAFE_INTEGER, 2n ** 70n, true, ['a', 1]])
+    expect(messageId('a', part as never)).toBe(messageId('a', String(part)));
+});
+
 test('ids are UUIDs of version 8 and 7', () => {
   expect(messageId('a')).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
   expect(newId()).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);

@@ -30,7 +30,9 @@ test('one id for two destinations is refused before anything is written, and the
   await expect(outbox.add(null, fanOut)).rejects.toMatchObject({
     code: 'RELAYBOX_MESSAGE_REFUSED',
     field: 'id',
-    message: expect.stringMatching(/pass the destination to messageId.*both orders and events/),
+    message: expect.stringMatching(
+      /messageId\(id, messageType, destination\).*both \S+ to orders and \S+ to events/,
+    ),
   });
   expect(written).toEqual([]);
   const each = ['orders', 'events'].map((destination) =>

@@ -89,8 +89,8 @@ describe('planHints', () => {
     vi.stubEnv('RELAYBOX_PLAN_HINTS', 'off');
     const sent: Sent[] = [];
     const message = { destination: 'd', messageType: 't', payload: {} };
-    await sqlServerOutbox().add(recording('', sent), message);
-    await sqlServerOutbox({ planHints: 'strict' }).add(recording('', sent), message);
+    await sqlServerOutbox().add(recording('', sent, [{ known: '' }]), message);
+    await sqlServerOutbox({ planHints: 'strict' }).add(recording('', sent, [{ known: '' }]), message);
     expect(sent.map(({ text }) => text.includes('FORCESEEK'))).toEqual([false, true]);
   });
 });

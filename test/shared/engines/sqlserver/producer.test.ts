@@ -29,6 +29,15 @@ describe('the inbox on SQL Server', () => {
       });
   });
 
+  it('refuses a job for which the procedure reports another type', async () => {
+    const tx = {
+      query: async (_: string, [json]: readonly unknown[] = []) => ({
+        rows: [{ id: JSON.parse(String(json))[0].ifOtherType }],
+      }),
+    };
+    await expect(sqlServerInbox().add(tx, job)).rejects.toThrow('different for each type');
+  });
+
   it('does not cancel by an id that the procedure would cut short', async () => {
     const tx = { query: async () => ({ rows: [{ outcome: 'cancelled' }] }) };
     expect(await sqlServerInbox().cancel(tx, { ...job, id: '😀'.repeat(150) })).toBe('cancelled');
@@ -42,7 +51,7 @@ describe('the outbox on SQL Server', () => {
     const outbox = sqlServerOutbox();
     const results = await outbox.add(transaction, [message, { ...message, partitionKey: 'k' }]);
     expect(results.map(({ added }) => added)).toEqual([true, false]);
-    expect(inputs.map(({ name }) => name)).toEqual(['p1', 'p2']);
+    expect(inputs.slice(0, 2).map(({ name }) => name)).toEqual(['p1', 'p2']);
     const rows = JSON.parse(String(inputs[0]?.value));
     expect(rows.map(({ place }: { place: number }) => place)).toEqual([0, 1]);
     expect(rows[1]).toMatchObject({ partition_key: 'k', destination: 'orders', delay_ms: null });
@@ -60,6 +69,17 @@ describe('the outbox on SQL Server', () => {
       { id, added: false },
     ]);
     expect(JSON.parse(String(inputs[0]?.value))).toHaveLength(1);
+  });
+
+  it('skips a repeat, and refuses an id that the table has for another type or destination', async () => {
+    const id = messageId('order', 1);
+    const stored = { id, destination: message.destination, type: message.messageType };
+    const tx = {
+      query: async (sql: string) => ({ rows: [sql.includes('INSERT') ? { known: id } : stored] }),
+    };
+    expect(await sqlServerOutbox().add(tx, { ...message, id })).toEqual({ id, added: false });
+    for (const other of [{ messageType: 'order.shipped' }, { destination: 'mail' }])
+      await expect(sqlServerOutbox().add(tx, { ...message, id, ...other })).rejects.toThrow(MessageRefused);
   });
 
   it('locks keys before ids, in the same order whatever the order of the list', async () => {

@@ -252,7 +252,14 @@ describe('in your own transaction', () => {
         openInbox()
           .add(tx, { ...webhook, id, ...(partitionKey && { partitionKey }) })
           .then((result) => commit().then(() => result)),
-        db.inbox.ingest([inboxRow({ source: webhook.source, externalMessageId: id, partitionKey })]),
+        db.inbox.ingest([
+          inboxRow({
+            source: webhook.source,
+            messageType: webhook.messageType,
+            externalMessageId: id,
+            partitionKey,
+          }),
+        ]),
       ]);
       expect(added).toBe(!ingested?.added);
     }

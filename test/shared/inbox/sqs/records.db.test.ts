@@ -174,15 +174,19 @@ describe.each(['ingest', 'a consumer'])('%s', (kind) => {
     expect(await db.count(kind === 'ingest' ? 'inbox' : 'receipts')).toBe(1);
   });
 
-  test('warns about a known id that comes with another type or payload', async () => {
+  test('reports a known id with another type or payload, and only ingest can keep the other type', async () => {
     await receive([cloudEvent()]);
     const { counts, lines, failures } = await receive([
       cloudEvent(),
       cloudEvent({ type: 'other' }),
       cloudEvent({ data: 2 }),
     ]);
-    expect([failures, counts]).toEqual([0, { Duplicates: 1, DuplicatesThatDiffer: 2 }]);
-    expect(lines.filter((line) => line.includes('different type or payload'))).toHaveLength(2);
+    const differing =
+      kind === 'ingest' ? { Failed: 1, DuplicatesThatDiffer: 1 } : { DuplicatesThatDiffer: 2 };
+    expect([failures, counts]).toEqual([0, { Duplicates: 1, ...differing }]);
+    expect(lines.filter((line) => line.includes('different type or payload'))).toHaveLength(
+      differing.DuplicatesThatDiffer,
+    );
   });
 
   test('keeps payloads, secrets and huge fields out of logs and reasons', async () => {

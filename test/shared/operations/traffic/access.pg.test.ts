@@ -11,7 +11,7 @@ import { createMigratedDatabase } from '../../../support/migrated.ts';
 afterEach(closeConnections);
 
 const login = `traffic_${process.pid}`;
-const BEFORE_THE_MIGRATION = `DROP TABLE relaybox_traffic; DELETE FROM relaybox_schema_version WHERE version = 15;
+const BEFORE_THE_MIGRATION = `DROP TABLE relaybox_traffic; DELETE FROM relaybox_schema_version WHERE version >= 15;
   ALTER TABLE inbox_messages DROP attempt_due_at_utc, DROP attempt_started_at_utc, DROP timed_replays;`;
 
 /** A maintain function with the printed grants, on a database that `change` has then changed. */
@@ -68,7 +68,7 @@ test.each([
 test('an upgrade repairs nothing, and gives a login that you manage its new rights', async () => {
   const { admin, expectRecording } = await deployed(BEFORE_THE_MIGRATION);
   expect(await migrateOrCheck(admin, {})).toEqual({
-    applied: ['15 inbox times', '15 traffic'],
+    applied: ['15 inbox times', '15 traffic', '16 routines', '16 producers'],
     pending: [],
     missing: [],
     legacyIdentity: false,

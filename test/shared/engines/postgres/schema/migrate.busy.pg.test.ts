@@ -15,7 +15,7 @@ async function beforeTheUpgrade(change = '') {
     await admin.end();
     await drop();
   });
-  await pool.query(`DROP TABLE relaybox_traffic; DELETE FROM relaybox_schema_version WHERE version = 15;
+  await pool.query(`DROP TABLE relaybox_traffic; DELETE FROM relaybox_schema_version WHERE version >= 15;
     ALTER TABLE inbox_messages DROP attempt_due_at_utc, DROP attempt_started_at_utc, DROP timed_replays; ${change}`);
   return { pool, admin, reader };
 }
@@ -27,7 +27,12 @@ describe('with 60 million rows', () => {
   test('steps that read no row pass, unless the caller has given a limit', async () => {
     const { admin } = await beforeTheUpgrade(LARGE);
     await expect(admin.migrate({ maxRows: 50_000_000 })).rejects.toThrow(ADVICE);
-    expect((await admin.migrate({})).applied).toEqual(['15 inbox times', '15 traffic']);
+    expect((await admin.migrate({})).applied).toEqual([
+      '15 inbox times',
+      '15 traffic',
+      '16 routines',
+      '16 producers',
+    ]);
   });
 
   test('a later step that reads rows is refused before the first step', async () => {

@@ -6,12 +6,12 @@ import { inboxHandlerFor } from '../../../../../shared/lambda/functions/inbox-ha
 import { maintainFor } from '../../../../../shared/lambda/functions/maintain.ts';
 import { closeConnections } from '../../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../../shared/lambda/settings/environment.ts';
+import { messageId } from '../../../../../shared/message/id.ts';
 import { engine } from '../../../../support/engine/engine.ts';
 import { adminEngine, lambdaEngine } from '../../../../support/engine/lambda.ts';
 import { replayingOn, signed } from '../../../../support/engine/replaying.ts';
 import { daysAgo } from '../../../../support/engine/values.ts';
 import { inboxRow } from '../../../../support/inbox-rows.ts';
-import { watchWarnings } from '../../../../support/warnings.ts';
 
 const db = await engine.createDatabase();
 afterAll(() => db.drop());
@@ -57,18 +57,36 @@ it('onFailed sees the count, and a message that a handler adds does not inherit 
   ]);
 });
 
-it('warns once if the handler of a replayed message adds a follow-up that is dropped', async () => {
-  const warnings = watchWarnings();
-  const dropped = () => warnings().filter((warning) => warning.includes('replayed message'));
-  const followUp = { id: crypto.randomUUID(), destination: 'orders', messageType: 'invoice', payload: {} };
-  const handler = inboxHandlerFor(lambdaEngine)(options, (_, { outbox }) => outbox.add(followUp));
-  await db.inbox.ingest([inboxRow(), inboxRow()]);
+/** Follow-ups whose ids stay the same when their type is renamed. */
+const followUp = (messageType: string, { inbox, outbox }) =>
+  Promise.all([
+    outbox.add({ id: messageId('invoice'), destination: 'orders', messageType, payload: {} }),
+    inbox.add({ source: 'shop', id: 'invoice', messageType, payload: {} }),
+  ]);
+
+it('a replay after a rename runs, and its follow-ups stay skipped', async () => {
+  let messageType = 'invoice.mail';
+  const handler = inboxHandlerFor(lambdaEngine)(options, (_, tools) => followUp(messageType, tools));
+  await db.inbox.ingest([inboxRow()]);
   await handler({});
-  expect(dropped()).toEqual([]);
+  messageType = 'invoice.email';
   await replay();
   await handler({});
-  expect(dropped()).toEqual([expect.stringContaining('includes message.replay')]);
-  expect([await db.count('inbox', { state: 2 }), await db.count('outbox')]).toEqual([2, 1]);
+  expect(await db.count('inbox', { state: 2, replays: 1 })).toBe(1);
+  expect([await db.count('inbox'), await db.count('outbox')]).toEqual([2, 1]);
+});
+
+it("a new message in a replayed one's batch may not reuse an id", async () => {
+  let messageType = 'invoice.mail';
+  const handler = inboxBatchHandlerFor(lambdaEngine)(options, (_, tools) => followUp(messageType, tools));
+  await db.inbox.ingest([inboxRow({ externalMessageId: 'old', partitionKey: 'a' })]);
+  await handler({});
+  await db.inbox.ingest([inboxRow({ externalMessageId: 'new', partitionKey: 'a', maxRetries: 0 })]);
+  messageType = 'invoice.email';
+  await replay();
+  await handler({});
+  expect(await db.count('inbox', { external_message_id: 'old', state: 2 })).toBe(1);
+  expect(await db.count('inbox', { external_message_id: 'new', state: 3 })).toBe(1);
 });
 
 it('an sqsConsumer is refused by name', async () => {
