@@ -2,6 +2,7 @@ import { isFollowing } from './first-error.ts';
 import { withoutQueryValues } from './query-values.ts';
 import { withoutSecrets } from './secrets.ts';
 import { storable } from './text.ts';
+import { withoutUrlSecrets } from './url-secrets.ts';
 
 const MAX_DEPTH = 3;
 const MAX_INNER_ERRORS = 3;
@@ -75,7 +76,7 @@ function textOf(value: unknown): string {
 
 /** Each error is masked by itself, because a mask may run to the end of its text. */
 function safe(text: string): string {
-  return withoutSecrets(text.slice(0, SEARCHED));
+  return withoutUrlSecrets(withoutSecrets(text.slice(0, SEARCHED)));
 }
 
 function isOwn({ code }: Error & { readonly code?: unknown }): boolean {
