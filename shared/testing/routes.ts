@@ -1,5 +1,7 @@
 /** Which of a test's functions get a message. */
+
 import { ConfigurationError } from '../core/errors.ts';
+import { refuseUnknownOptions } from '../core/input.ts';
 import type { Message } from '../message/message.ts';
 import type { LambdaFunction, Route, Target } from './functions.ts';
 
@@ -12,7 +14,9 @@ export function toRoutes(option: string, given: Iterable<LambdaFunction | Route>
 }
 
 export function toRoute(given: LambdaFunction | Route): Route {
-  return typeof given === 'function' ? { handler: given } : given;
+  if (typeof given === 'function') return { handler: given };
+  refuseUnknownOptions('a route', given, ['handler', 'destinations', 'messageTypes', 'consumer']);
+  return given;
 }
 
 export function allows(names: readonly string[] | undefined, name: string): boolean {

@@ -11,6 +11,7 @@ import { startHandlers } from '../../shared/host/postgres.ts';
 import { migrateFor } from '../../shared/lambda/functions/migrate.ts';
 import { inboxHandler, withTransaction } from '../../shared/lambda/postgres/index.ts';
 import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { connectionSettings } from '../../shared/lambda/settings/database.ts';
 import { readSettings, type Settings } from '../../shared/lambda/settings/environment.ts';
 import { lambdaContext, sqsEvent } from '../../shared/testing/events.ts';
 import { createDatabase, type TestDatabase } from '../support/database.ts';
@@ -134,8 +135,8 @@ test.each([false, true].flatMap((rotates) => [1, 2, 5].map((sessions) => ({ rota
 
 test('a pooled and a direct migration keep each other out', async () => {
   const sources = [
-    connect(deployed('migrate').database),
-    connect(deployed('migrate').database),
+    connect(connectionSettings(deployed('migrate').database, 'postgres')),
+    connect(connectionSettings(deployed('migrate').database, 'postgres')),
     connect({ url: db.url }),
   ];
   onTestFinished(async () => void (await Promise.all(sources.map((source) => source.end()))));

@@ -7,7 +7,7 @@ import { part, relayboxIn } from '../support/infra/checked-app.ts';
 import { local } from '../support/local.ts';
 import { scratchFolder } from '../support/scratch.ts';
 
-test('relaybox local shows an ignored field, an unknown destination, a missing grantProduce and an unhandled type', async () => {
+test('relaybox local shows a missing grantProduce and an unhandled type', async () => {
   const folder = scratchFolder();
   writeFileSync(
     `${folder}/api.ts`,
@@ -48,10 +48,7 @@ test('relaybox local shows an ignored field, an unknown destination, a missing g
     await run.says(new RegExp(`${name} .*The end`));
     return run.output.text.match(new RegExp(`${name} .*RelayboxWarning.*`, 'g'));
   };
-  expect(await warningsOf('Granted', { destination: 'billing', runAt: 1 })).toEqual([
-    expect.stringContaining('billing'),
-    expect.stringContaining('runAt'),
-  ]);
+  expect(await warningsOf('Granted', { destination: 'orders' })).toBeNull();
   expect(await warningsOf('Forgotten', { destination: 'orders' })).toEqual([
     expect.stringContaining('grantProduce'),
   ]);

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { refuseUnknownOptions } from '../../core/input.ts';
 import type { TableNames, TableOptions } from '../../core/tables.ts';
 
 /** Validated, quoted and schema-qualified identifiers. */
@@ -44,4 +45,9 @@ export function derivedName(
   let head = `${prefix}${table}`;
   while (size(head + tail) > most) head = [...head].slice(0, -1).join('');
   return head + tail;
+}
+
+/** Refuses an unknown option, which would leave a table under its default name. */
+export function checkTableOptions(tables: TableOptions): void {
+  refuseUnknownOptions('the tables', tables, ['schema', 'outboxTable', 'inboxTable', 'planHints']);
 }

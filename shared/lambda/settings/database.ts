@@ -67,8 +67,10 @@ export function connectionSettings(
   database: DatabaseSettings,
   builtFor: DatabaseHost['engine'],
 ): ConnectionSettings {
-  if ('url' in database || database.engine === builtFor) return database;
+  if ('url' in database) return database;
+  const { engine, connectSeconds: _, ...host } = database;
+  if (engine === builtFor) return host;
   throw new ConfigurationError(
-    `RELAYBOX_DATABASE.engine is ${database.engine}, but this function was built for ${builtFor}`,
+    `RELAYBOX_DATABASE.engine is ${engine}, but this function was built for ${builtFor}`,
   );
 }

@@ -1,16 +1,5 @@
 import * as v from 'valibot';
-import {
-  between,
-  fields,
-  flag,
-  oneOf,
-  optional,
-  readInput,
-  text,
-  tolerantFields,
-  whole,
-  withoutStrays,
-} from '../../core/input.ts';
+import { between, fields, flag, oneOf, optional, readInput, text, whole } from '../../core/input.ts';
 import { UNREADABLE_TYPE } from '../../message/envelope/names.ts';
 import { schema } from '../../message/schema.ts';
 
@@ -26,7 +15,7 @@ export const backoffRules = optional({
   maxSeconds: between(0, 604_800),
 });
 
-export const backoff = tolerantFields('a backoff', backoffRules);
+export const backoff = fields(backoffRules);
 
 /** Options that several kinds of function take. */
 export const common = {
@@ -49,8 +38,7 @@ export const common = {
 
 /**
  * Checks a function's options when it is created, so a mistake shows at deployment and not as a growing backlog.
- * @returns the options without unknown names
- * @throws {ConfigurationError} with every problem, misspelt names included
+ * @throws {ConfigurationError} with every problem, unknown names included
  */
 export function checkOptions<Options>(
   of: string,
@@ -71,12 +59,9 @@ export function optionsCheck(
     name,
     required.includes(name) ? rule : v.optional(rule),
   ]);
-  const known = { ...Object.fromEntries(entries), settings: v.optional(v.unknown()) };
-  const names = Object.keys(known);
-  const schema = fields(known);
+  const schema = fields({ ...Object.fromEntries(entries), settings: v.optional(v.unknown()) });
   return (options) => {
-    const kept = withoutStrays(of, options, names);
-    readInput(`options for ${of}`, schema, kept);
-    return kept;
+    readInput(`options for ${of}`, schema, options);
+    return options;
   };
 }

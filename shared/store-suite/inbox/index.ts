@@ -1,3 +1,4 @@
+import { refuseUnknownOptions } from '../../core/input.ts';
 import { completeInboxStore } from '../../inbox/store/complete.ts';
 import { type ContractCase, collect } from '../case.ts';
 import { adding } from './adding.ts';
@@ -30,8 +31,10 @@ import { surveying } from './surveying.ts';
  */
 export function inboxStoreContract(
   setup: () => Promise<InboxHarness>,
-  { keepsIdleTransactions = false }: { readonly keepsIdleTransactions?: boolean } = {},
+  options: { readonly keepsIdleTransactions?: boolean } = {},
 ): ContractCase[] {
+  refuseUnknownOptions('inboxStoreContract', options, ['keepsIdleTransactions']);
+  const { keepsIdleTransactions = false } = options;
   const groups = [
     ingesting,
     adding,

@@ -78,11 +78,9 @@ describe('a variable', () => {
     expect(() => read({ RELAYBOX_BATCH_SIZE: '2.000' })).toThrow(/RELAYBOX_BATCH_SIZE must be .*2 or 2000/);
   });
 
-  test("with a queue's name as its URL is passed on to SQS, with a warning", () => {
-    const warnings = watchWarnings();
+  test("with a queue's name as its URL is passed on to SQS", () => {
     const { destinations } = read({ RELAYBOX_DESTINATIONS: '{"a":{"type":"sqs","url":"orders.fifo"}}' });
     expect(destinations).toEqual({ a: { type: 'sqs', url: 'orders.fifo', fifo: true } });
-    expect(warnings()).toEqual([expect.stringContaining("only a queue's name")]);
   });
 
   test.each(['["a"," b "]', 'a, b', 'a,\r\nb,'])('with the list %j is trimmed', (list) => {

@@ -15,10 +15,17 @@ describe.each([
     expect(warnings()).toEqual([]);
   });
 
-  test('waits a minute for text with a unit, and warns once', () => {
+  test('reads a number with s, m, h or d', () => {
     const warnings = watchWarnings();
-    expect(['3d', '5 minutes', 'PT1H'].map((wait) => ask(wait).seconds)).toEqual([60, 60, 60]);
-    expect(warnings()).toEqual([expect.stringMatching(`^${name} .* without a unit`)]);
+    const waits = ['30s', '5m', '1h', '1.5 h', '3d'];
+    expect(waits.map((wait) => ask(wait).seconds)).toEqual([30, 300, 3_600, 5_400, 259_200]);
+    expect(warnings()).toEqual([]);
+  });
+
+  test('waits a minute for any other unit, and warns once', () => {
+    const warnings = watchWarnings();
+    expect(['500ms', '1h30m', '1M'].map((wait) => ask(wait).seconds)).toEqual([60, 60, 60]);
+    expect(warnings()).toEqual([expect.stringMatching(`^${name} .* s, m, h or d`)]);
   });
 
   test('keeps a wait of more than a month, and warns once', () => {

@@ -25,10 +25,10 @@ async function stderrOf(program: string, ...flags: string[]): Promise<string> {
 const warningsIn = (stderr: string) => stderr.match(/(\[\w+\] )?RelayboxWarning: .*/g) ?? [];
 
 test('a code hides its own warning, and no other', async () => {
-  const program = `await add('{"a":1}'); new RetryAfter(40 * 86400); await add(Buffer.from('a'));`;
+  const program = `await add('{"a":1}'); new RetryAfter(40 * 86400); new RetryAfter('PT1H');`;
   expect(warningsIn(await stderrOf(program, '--disable-warning=RELAYBOX_JSON_STRING'))).toEqual([
     expect.stringMatching(/^\[RELAYBOX_LONG_WAIT\] RelayboxWarning: RetryAfter /),
-    expect.stringMatching(/^RelayboxWarning: The Buffer /),
+    expect.stringMatching(/^RelayboxWarning: RetryAfter .* cannot read/),
   ]);
 });
 

@@ -103,8 +103,6 @@ test('text is not taken for JSON that was encoded twice', async () => {
   expect(warnings()).toEqual([]);
 });
 
-test('a copy that has lost its mark causes a warning', () => {
-  const warnings = watchWarnings();
-  expect(rowOf(structuredClone(textPayload('a'))).payload).toBe('"a"');
-  expect(warnings()).toEqual([expect.stringContaining('call textPayload() after you copy')]);
+test('a copy that has lost its mark is refused', () => {
+  expect(() => rowOf(structuredClone(textPayload('a')))).toThrow('after any copying');
 });

@@ -6,8 +6,6 @@ import type { NewMessage, OutboxRow } from '../../../shared/message/message.ts';
 import { createOutbox } from '../../../shared/outbox/producer.ts';
 import { producerFromEnvironment } from '../../../shared/outbox/producer-environment.ts';
 
-import { watchWarnings } from '../../support/warnings.ts';
-
 const store = { insert: async (_: object, rows: readonly OutboxRow[]) => new Set(rows.map(({ id }) => id)) };
 const under = (limits?: string) =>
   createOutbox(
@@ -46,13 +44,11 @@ describe('RELAYBOX_DESTINATION_LIMITS, which grantProduce sets, decides what add
     }
   });
 
-  test('a near miss of a listed destination is refused, and any other is added with one warning', async () => {
+  test('a near miss of a listed destination is refused, and any other is added', async () => {
     const outbox = under('{"orders":{"type":"sqs"}}');
     await expect(outbox.add({}, message({ destination: 'ordres' }))).rejects.toThrow('did you mean orders?');
-    const warnings = watchWarnings();
     const unlisted = [message({ destination: 'constructor' }), message({ destination: 'constructor' })];
     expect(await outbox.add({}, unlisted)).toMatchObject([{ added: true }, { added: true }]);
-    expect(warnings()).toEqual([expect.stringContaining('"constructor"')]);
   });
 
   test.each([

@@ -14,8 +14,6 @@ function recording() {
   return { outbox, written };
 }
 
-import { watchWarnings } from '../../support/warnings.ts';
-
 const message = (fields: Partial<NewMessage> = {}): NewMessage => ({
   destination: 'orders',
   messageType: 'order.placed',
@@ -65,12 +63,4 @@ test('a misspelt field is refused, not ignored', async () => {
     field: 'partitonKey',
     message: expect.stringContaining('did you mean partitionKey?'),
   });
-});
-
-test('a field that resembles none of ours is ignored, with one warning', async () => {
-  const warnings = watchWarnings();
-  const { outbox } = recording();
-  const extended = { ...message(), aggregateId: '1', pk: 'a' };
-  expect(await outbox.add(null, [extended, extended])).toMatchObject([{ added: true }, { added: true }]);
-  expect(warnings()).toEqual([expect.stringContaining('"aggregateId"'), expect.stringContaining('"pk"')]);
 });

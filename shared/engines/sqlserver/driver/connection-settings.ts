@@ -10,7 +10,7 @@ import {
   type UrlForm,
 } from '../../common/connection-settings.ts';
 import type { Login } from '../../common/credentials.ts';
-import { trustedCertificates, warnOfWeakTls } from '../../common/tls.ts';
+import { trustedCertificates, warnOfUnusedRoot } from '../../common/tls.ts';
 
 const form: UrlForm = {
   protocols: ['sqlserver:', 'mssql:'],
@@ -48,7 +48,7 @@ export function authenticationOf({ user, password }: Login, iam: boolean): objec
 /** The configuration of mssql's pool, without the login. */
 export async function poolConfig(host: ResolvedHost, options: ConnectOptions): Promise<sql.config> {
   const { max = 2, connectTimeoutMs = CONNECT_MS, idleMs = 60_000 } = options;
-  warnOfWeakTls(host.tls !== false, options.ca ?? host.ca);
+  warnOfUnusedRoot(host.tls !== false, options.ca ?? host.ca);
   // RDS Proxy tracks the other settings that the driver sends, but these three would pin the session.
   const unpinned = {
     enableAnsiNullDefault: null,

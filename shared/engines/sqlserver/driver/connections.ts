@@ -4,6 +4,7 @@ import { DatabaseUnavailable } from '../../../core/errors.ts';
 import { within } from '../../../core/time-limit.ts';
 import type { Transaction, TransactionLimits } from '../../../transaction/transaction.ts';
 import type { ConnectionSettings, ConnectOptions, ResolvedHost } from '../../common/connection-settings.ts';
+import { checkConnectOptions } from '../../common/connection-settings.ts';
 import { type Logins, loginsOf } from '../../common/credentials.ts';
 import { repeatable, throwFirst } from './connection-errors.ts';
 import { CONNECT_MS, poolConfig, QUERY_MS, resolveSettings } from './connection-settings.ts';
@@ -45,6 +46,7 @@ const UNLIMITED = Number.POSITIVE_INFINITY;
 
 /** Connects on first use. Throws `ConfigurationError` at once if the settings are invalid. */
 export function connect(settings: ConnectionSettings, options: ConnectOptions = {}): SqlServerDatabase {
+  checkConnectOptions(options);
   return new Connections(resolveSettings(settings), options);
 }
 

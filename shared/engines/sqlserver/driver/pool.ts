@@ -6,7 +6,7 @@ import { within } from '../../../core/time-limit.ts';
 import { type Login, type Logins, openWith } from '../../common/credentials.ts';
 import { explained, loginRefused, unavailable } from './connection-errors.ts';
 import { authenticationOf } from './connection-settings.ts';
-import { type Acquired, checkConnection, HookedPool } from './internals.ts';
+import { type Acquired, checkConnection, HookedPool, verifyStrictTls } from './internals.ts';
 
 /** When the pool replaces a connection, and how it logs in. The limits are those of `ConnectOptions`. */
 export interface PoolRules {
@@ -153,10 +153,12 @@ export class LivingPool extends HookedPool {
     let first = {};
     this.reconfigure({
       authentication: authenticationOf(login, this.#rules.iam),
-      beforeConnect: (connection: Connection) =>
+      beforeConnect: (connection: Connection) => {
+        verifyStrictTls(connection);
         connection.once('errorMessage', ({ number, message }) => {
           first = { number, message: number === 4060 ? `${message} ${NO_DATABASE}` : message };
-        }),
+        });
+      },
     });
     return await super.openConnection().catch((error: Error) => {
       Object.assign(error, first, { duringLogin: true });

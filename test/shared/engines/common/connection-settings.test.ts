@@ -14,10 +14,11 @@ test('a URL says it all, escapes included', () => {
   });
 });
 
-test("a host's stray fields do not count as a URL's parameters", () => {
+test("a host's stray fields are refused, and so is a field beside a URL", () => {
   const host = { host: 'localhost', database: 'd', user: 'u', credentials: { password: 'p' } };
   const stray = { address: 'db.example', declinesTls: true, wantsChannelBinding: true };
-  expect(resolveSettings({ ...stray, ...host })).toEqual({ ...host, tls: false });
+  expect(() => resolveSettings({ ...stray, ...host })).toThrow('address is unknown');
+  expect(() => resolveSettings({ url: 'postgres://u:p@localhost/d', tls: true })).toThrow('tls is unknown');
 });
 
 describe('TLS is verified', () => {

@@ -110,14 +110,15 @@ describe('a delay', () => {
     expect(await health()).toMatchObject({ ok: false });
   });
 
-  it.each(['startAfter', 'runAt', 'delay', 'sentAt'])('named %s is ignored, with a warning', async (name) => {
-    const warnings = watchWarnings();
-    await add({ ...atOnce, [name]: 60 });
-    expect(warnings()).toEqual([
-      expect.stringMatching(`"${name}" is not a field.*set delaySeconds or sendAt`),
-    ]);
-    expect(await claim()).toHaveLength(1);
-  });
+  it.each(['startAfter', 'runAt', 'delay', 'sentAt'])(
+    'named %s is refused, so no job runs early',
+    async (name) => {
+      await expect(add({ ...atOnce, [name]: 60 })).rejects.toThrow(
+        new RegExp(`^${name} .*delaySeconds, sendAt`),
+      );
+      expect(await claim()).toEqual([]);
+    },
+  );
 
   it('in milliseconds gets a warning', async () => {
     const warnings = watchWarnings();

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import { readPayload } from '../../../../shared/inbox/attempt/payload.ts';
 import { parseJson, Rejected } from '../../../../shared/index.ts';
@@ -11,7 +11,7 @@ const body = `{"lines":[{"n":${digits}}],"text":"${digits}"}`;
 
 type Rules = Parameters<typeof readPayload<unknown>>[1];
 const read = (text: string, rules: Partial<Rules>) =>
-  readPayload(text, { schema: undefined, raw: false, warn: () => expect.unreachable(), ...rules });
+  readPayload(text, { schema: undefined, raw: false, ...rules });
 const withField = (n: z.ZodType) => ({ schema: z.object({ lines: z.array(z.object({ n })) }) });
 
 describe('with a schema', () => {
@@ -69,7 +69,7 @@ describe.each(['12345678901234567890.5', '-12345678901234567890.50', '9007199254
       async (field) => expect(await read(nested, withField(field))).toEqual({ lines: [{ n: number }] }),
     );
 
-    test('causes no warning without a schema', async () => expect(await read(text, {})).toBe(number));
+    test('is a number without a schema', async () => expect(await read(text, {})).toBe(number));
 
     test.each([z.string(), z.coerce.string()])(
       'keeps its digits for a field that wants text (%#)',
@@ -122,10 +122,26 @@ test.each([
   expect(read(text, { schema: z.number() })).rejects.toThrow('too large for a JavaScript number'),
 );
 
-test('without a schema it is rounded, and a warning names its path', async () => {
-  const warn = vi.fn();
-  expect(await read(body, { warn })).toEqual(JSON.parse(body));
-  expect(warn.mock.calls).toEqual([[expect.any(String), { paths: ['payload.lines[0].n'] }]]);
+describe('without a schema', () => {
+  test('it is a bigint, and JSON.stringify writes what was sent', async () => {
+    const text = `{"id":${digits},"ids":[1,-${digits}],"__proto__":{"n":${digits}}}`;
+    const payload = await read(text, {});
+    expect(Object.values(payload as object)).toEqual([
+      BigInt(digits),
+      [1, -BigInt(digits)],
+      { n: BigInt(digits) },
+    ]);
+    expect(JSON.stringify(payload)).toBe(text);
+  });
+
+  test('a number that keeps its digits stays a number', async () => {
+    const text = '[1500000000000000000,1234567890123456800,1000000000000000000000,5.97e24]';
+    expect(await read(text, {})).toEqual(JSON.parse(text));
+  });
+
+  test("a sender's field named toJSON stays", async () => {
+    expect(await read(`{"toJSON":1,"n":${digits}}`, {})).toEqual({ toJSON: 1, n: BigInt(digits) });
+  });
 });
 
 test.each([

@@ -4,6 +4,7 @@ import { connect } from '../../../../shared/engines/postgres/driver/connections.
 import { renameInSecret } from '../../../../shared/lambda/functions/login-suffix.ts';
 import { migrateFor } from '../../../../shared/lambda/functions/migrate.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
+import { connectionSettings } from '../../../../shared/lambda/settings/database.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
 import { createMigratedDatabase } from '../../../support/migrated.ts';
 import { serveSecrets } from '../../../support/secrets-manager.ts';
@@ -42,7 +43,9 @@ async function deployment(relay: string, { pooler = true, mayWrite = true } = {}
       return migrateFor(postgresAdmin)({ settings: settings({ secretArn: 'master' }) })({});
     },
     async relayRole(own = {}) {
-      const database = connect(settings({ secretArn: 'relay', ...own }).database);
+      const database = connect(
+        connectionSettings(settings({ secretArn: 'relay', ...own }).database, 'postgres'),
+      );
       const read = database.query('SELECT session_user AS role, count(*) FROM outbox_messages');
       return (await read.finally(() => database.end())).rows[0]['role'];
     },

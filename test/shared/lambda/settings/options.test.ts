@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
 import { ConfigurationError } from '../../../../shared/core/errors.ts';
-import { readDefinition } from '../../../../shared/lambda/functions/inbox-handler-options.ts';
 import {
   createIngest,
   createRelay,
@@ -10,7 +9,6 @@ import {
 } from '../../../../shared/lambda/postgres/index.ts';
 import { errorWith } from '../../../support/errors.ts';
 import { titled } from '../../../support/titled.ts';
-import { watchWarnings } from '../../../support/warnings.ts';
 
 // Untyped, as a JavaScript caller would pass them.
 const makers: Record<string, (options: Record<string, unknown>) => unknown> = {
@@ -91,18 +89,7 @@ describe('invalid options are refused by name and value when the function is cre
   });
 });
 
-test.each(Object.entries(makers))(
-  '%s warns once about an option that resembles none of its own',
-  (_, make) => {
-    const warnings = watchWarnings();
-    make({ team: 'billing' });
-    make({ team: 'billing' });
-    expect(warnings()).toEqual([expect.stringContaining('"team"')]);
-  },
-);
-
-test('an unknown option does not reach the handler’s internal options', () => {
-  watchWarnings();
-  const { types } = readDefinition({ messageType: 't', store: 'mine' }, () => undefined);
-  expect(types).toEqual([{ messageType: 't', handle: expect.any(Function) }]);
+test.each(Object.entries(makers))('%s refuses an option that resembles none of its own', (_, make) => {
+  expect(() => make({ attempts: 1 })).toThrow(errorWith('RELAYBOX_CONFIGURATION', /attempts is unknown/));
+  make({ attempts: undefined });
 });

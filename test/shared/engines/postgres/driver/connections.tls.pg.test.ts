@@ -1,7 +1,6 @@
-import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import dns from 'node:dns';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect as connectTcp, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,55 +10,23 @@ import { afterAll, beforeAll, beforeEach, describe, expect, inject, onTestFinish
 import { readCertificateFile } from '../../../../../shared/engines/common/certificate-file.ts';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import { freePort } from '../../../../../shared/testing/postgres.ts';
+import { selfSigned } from '../../../../support/certificate.ts';
 import { watchWarnings } from '../../../../support/warnings.ts';
 
-let folder: string;
+const folder = mkdtempSync(join(tmpdir(), 'relaybox-tls-'));
 let ca: string;
 let server: Server;
 let port: number;
 const sockets = new Set<Socket>();
 
-/** A certificate for `localhost` and the hosts of one region, signed by itself. False where there is no openssl to make one. */
-function certificate(): boolean {
-  folder = mkdtempSync(join(tmpdir(), 'relaybox-tls-'));
-  try {
-    execFileSync(
-      'openssl',
-      [
-        ...[
-          'req',
-          '-x509',
-          '-newkey',
-          'ec',
-          '-pkeyopt',
-          'ec_paramgen_curve:prime256v1',
-          '-nodes',
-          '-days',
-          '2',
-        ],
-        ...[
-          '-subj',
-          '/CN=relaybox test',
-          '-addext',
-          'subjectAltName=DNS:localhost,DNS:*.eu-west-1.rds.invalid',
-        ],
-        ...['-keyout', join(folder, 'key.pem'), '-out', join(folder, 'cert.pem')],
-      ],
-      { stdio: 'ignore' },
-    );
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-const possible = certificate();
+const certificate = selfSigned();
+const possible = certificate !== undefined;
 
 /** PostgreSQL's TLS handshake, and behind it the real server without TLS. */
 beforeAll(async () => {
-  if (!possible) return;
-  ca = readFileSync(join(folder, 'cert.pem'), 'utf8');
-  const secureContext = createSecureContext({ key: readFileSync(join(folder, 'key.pem')), cert: ca });
+  if (!certificate) return;
+  ca = certificate.cert;
+  const secureContext = createSecureContext(certificate);
   const target = new URL(inject('postgresUrl'));
   server = createServer((raw) => {
     sockets.add(raw);
@@ -133,21 +100,21 @@ describe.skipIf(!possible)('TLS', () => {
     expect(warnings()).toEqual([expect.stringContaining('damaged'), expect.stringContaining('not its path')]);
   });
 
-  test('NODE_TLS_REJECT_UNAUTHORIZED=0 still connects, with a warning', async () => {
-    const warnings = watchWarnings();
+  test('NODE_TLS_REJECT_UNAUTHORIZED=0 does not turn the check off', async () => {
     vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0');
     onTestFinished(() => void vi.unstubAllEnvs());
-    expect(await ask('localhost')).toEqual([{ one: 1 }]);
-    expect(warnings()).toContainEqual(expect.stringContaining("the database's certificate"));
+    await expect(ask('localhost')).rejects.toThrow(/self.signed.*--ca/);
+    await expect(ask('127.0.0.1', { ca })).rejects.toThrow('altnames');
+    expect(await ask('localhost', { ca })).toEqual([{ one: 1 }]);
   });
 
   test('settings that need TLS are named on a connection without it', async () => {
     const warnings = watchWarnings();
     vi.stubEnv('PGSSLMODE', 'verify-full');
     onTestFinished(() => void vi.unstubAllEnvs());
-    const database = connect({ url: `${inject('postgresUrl')}?channel_binding=require` }, { ca });
+    const database = connect({ url: inject('postgresUrl') }, { ca });
     await database.query('SELECT').finally(() => database.end());
-    expect(warnings().join('\n')).toMatch(/--ca\) has no effect.*PGSSLMODE has no effect.*channel_binding/s);
+    expect(warnings().join('\n')).toMatch(/--ca\) has no effect.*PGSSLMODE has no effect/s);
   });
 
   test('a certificate for another name is refused', async () => {

@@ -29,7 +29,7 @@ it('a write is not repeated when a pooler loses its server after the commit', as
     losing = false;
     return serverLost();
   });
-  const database = connect({ url: proxy.url, proxy: true }, { max: 1 });
+  const database = connect({ url: `${proxy.url}?pgbouncer=true` }, { max: 1 });
   onTestFinished(() => database.end().then(proxy.close));
   const store = postgresOutboxStore(database);
   const lease = await addAndLease(store, outboxRows(1));
