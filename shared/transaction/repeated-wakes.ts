@@ -3,7 +3,7 @@
  * message is still invisible, and must be sent again after the real commit.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { type RepeatedWake, runningCalls } from './running-calls.ts';
+import { type RepeatedWake, runningCalls } from '../core/running-calls.ts';
 
 /** Has each transaction that surrounds the running code send this wake after its commit. */
 export function repeatAfterCommit(wake: RepeatedWake): void {

@@ -1,7 +1,7 @@
 /** An ordinary mistake in an application loses nothing, and the right programs that resemble one still work. */
 import middy from '@middy/core';
 import { afterAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { Rejected } from '../../shared/index.ts';
+import { messageId, Rejected } from '../../shared/index.ts';
 import { inboxBatchHandlerFor } from '../../shared/lambda/functions/inbox-batch-handler.ts';
 import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
 import { sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
@@ -84,6 +84,13 @@ const mistakes = {
     void outbox.add(invalid);
     return db.effects.write(tx, 'later');
   },
+  async 'a refused messageId() that is caught'({ outbox }) {
+    try {
+      await outbox.add({ ...message, id: messageId('placed', undefined) });
+    } catch {
+      // A helper only logs its errors.
+    }
+  },
   'a refused job that is caught': ({ inbox }) => inbox.add({ source: 'shop', id: 'a' }).catch(ignore),
   'a refused cancel that is caught': ({ outbox }) => outbox.cancel('no UUID').catch(ignore),
   'a refused add in a nested transaction that commits': ({ tx, outbox }) =>
@@ -114,9 +121,9 @@ describe.each(Object.entries({ ...producers, ...handlers, ...others }))('in %s',
   });
 
   test('an add after the commit is rejected', async () => {
-    let kept: { add(message: object): Promise<unknown> };
-    await run(writing(({ outbox }) => void ([kept] = [outbox])));
-    await expect(kept.add(message)).rejects.toThrow('The transaction has ended');
+    const kept = [];
+    await run(writing(({ outbox }) => kept.push(outbox)));
+    await expect(kept[0].add(message)).rejects.toThrow('The transaction has ended');
   });
 });
 

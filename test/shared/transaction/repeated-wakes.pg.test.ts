@@ -1,5 +1,6 @@
 import middy from '@middy/core';
 import { afterAll, beforeEach, describe, expect, inject, test, vi } from 'vitest';
+import { runningCalls } from '../../../shared/core/running-calls.ts';
 import { postgresInbox, postgresOutbox } from '../../../shared/engines/postgres/index.ts';
 import {
   asPool,
@@ -9,7 +10,6 @@ import {
   withTransaction,
 } from '../../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../../shared/testing/index.ts';
-import { runningCalls } from '../../../shared/transaction/running-calls.ts';
 
 const box = await testRelaybox({ url: inject('postgresUrl') });
 afterAll(() => box.close());
