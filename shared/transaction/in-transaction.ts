@@ -7,7 +7,7 @@ export async function inTransaction<T>(
   limits: TransactionLimits,
   work: (executor: SqlExecutor) => Promise<T>,
 ): Promise<T> {
-  const transaction = await database.begin({ ...limits, own: true });
+  const transaction = await database.begin({ ...limits, internal: true });
   try {
     const answer = await work(transaction.executor);
     await transaction.commit();

@@ -13,7 +13,7 @@ const messageType = 'due';
 
 async function runFor(rounds: number, handler): Promise<void> {
   for (let round = 0; round < rounds; round++) {
-    await box.advance(600);
+    await box.advance('10m');
     await handler({}, box.context());
   }
 }
