@@ -11,7 +11,6 @@ import {
   type TransactionalContext,
   transactionalFor,
 } from '../../../shared/lambda/functions/transactional.ts';
-import { withTransactionFor } from '../../../shared/lambda/functions/with-transaction.ts';
 import { closeConnections, sharedConnections } from '../../../shared/lambda/runtime/connections.ts';
 import { readSettings, type Settings } from '../../../shared/lambda/settings/environment.ts';
 import type { Mapping } from '../../../shared/message/envelope/mapping.ts';
@@ -196,31 +195,17 @@ describe('one transaction for a batch', () => {
       }),
     );
 
-  test('is silent if all records share its outcome', async () => {
-    const warnings = watchWarnings();
+  test('commits if all records succeed', async () => {
     expect(await invoke([partialBatch, committing], each, [good])).toEqual(failed());
-    expect(await invoke([rollingBack, partialBatch], each, [bad])).toEqual(failed('bad'));
-    expect(warnings()).toEqual([]);
+    expect(await db.effects.all()).toEqual(['good']);
   });
 
-  test('warns if it commits a failed record', async () => {
-    const warnings = watchWarnings();
-    expect(await invoke([partialBatch, committing], each, [good, bad])).toEqual(failed('bad'));
-    expect((await db.effects.all()).sort()).toEqual(['bad', 'good']);
-    expect(warnings()).toEqual([expect.stringMatching(/^transactional\(\) committed.*sqsConsumer/)]);
-  });
-
-  test('warns if it rolls back an acknowledged record', async () => {
-    const warnings = watchWarnings();
-    expect(await invoke([rollingBack, partialBatch], each, [good, bad])).toEqual(failed('bad'));
+  test.each([
+    ['would repeat the failed record', () => [partialBatch, committing]],
+    ['would lose the acknowledged record', () => [rollingBack, partialBatch]],
+  ])('fails all records where it %s', async (_, middlewares) => {
+    expect(await invoke(middlewares(), each, [good, bad])).toEqual(failed('good', 'bad'));
     expect(await db.effects.all()).toEqual([]);
-    expect(warnings()).toEqual([expect.stringMatching(/^transactional\(\) rolled back.*sqsConsumer/)]);
-  });
-
-  test('warns in withTransaction too', async () => {
-    const warnings = watchWarnings();
-    await withTransactionFor(lambdaEngine)(() => failed('bad'), { settings });
-    expect(warnings()).toEqual([expect.stringMatching(/^withTransaction committed/)]);
   });
 });
 
@@ -241,9 +226,8 @@ test('a failing serializer rolls back inside transactional(), and causes a warni
   expect(warnings()).toEqual([expect.stringContaining('after transactional() had committed')]);
 });
 
-test('an after hook that makes middy skip the commit gets a warning, unless nothing is lost', async () => {
-  const warnings = watchWarnings();
-  const transactional = (rollbackOn?: () => Promise<boolean>) =>
+test('an after hook that makes middy skip the commit fails the request, unless nothing is lost', async () => {
+  const transactional = (rollbackOn?: () => boolean) =>
     transactionalFor(reachableEngine)({ settings, rollbackOn });
   const returning = { after: ({ response }) => response };
   const place: Handler = async (_, { relaybox }) => {
@@ -255,12 +239,10 @@ test('an after hook that makes middy skip the commit gets a warning, unless noth
   await invoke([returning, transactional()], place);
   await invoke([transactional(), { before: () => ({ statusCode: 200 }) }], place);
   await invoke([transactional(), { after: () => ({ statusCode: 403 }) }], place);
-  await invoke([transactional(async () => true), returning], place);
+  await invoke([transactional(() => true), returning], place);
   await invoke([transactional(), { onError: () => ({ statusCode: 200 }) }], failing);
   await invoke([transactional(), returning], async () => ({ statusCode: 200 }));
-  expect(warnings()).toEqual([]);
 
-  expect(await invoke([transactional(), returning], place)).toEqual({ statusCode: 201 });
-  expect(warnings()).toEqual([expect.stringContaining('middy skipped the commit')]);
+  await expect(invoke([transactional(), returning], place)).rejects.toThrow('middy skipped the commit');
   expect(await db.effects.all()).toHaveLength(1);
 });

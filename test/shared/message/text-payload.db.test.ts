@@ -28,23 +28,17 @@ await testTextOnTheWire(db.url, {
   sqsConsumer: sqsConsumerFor(lambdaEngine),
 });
 
-test('inbox.add stores text unchanged, in a transaction that has refused bad text', async () => {
+test('inbox.add stores text unchanged, and refuses bad text', async () => {
   const job = (text: string, index: number) => ({
     source: 'shop',
     id: `job-${index}`,
     messageType: 'job',
     payload: textPayload(text),
   });
-  await withTransaction(
-    async ({ inbox }) => {
-      await expect(async () => inbox.add(job('a\0b', 0))).rejects.toThrow(MessageRefused);
-      await expect(inbox.add({ ...job('a', 0), payload: [textPayload('a')] })).rejects.toThrow(
-        MessageRefused,
-      );
-      await inbox.add(TEXTS.map(job));
-    },
-    { settings },
-  );
+  const add = (jobs: () => object) => withTransaction(({ inbox }) => inbox.add(jobs()), { settings });
+  await expect(add(() => job('a\0b', 0))).rejects.toThrow(MessageRefused);
+  await expect(add(() => ({ ...job('a', 0), payload: [textPayload('a')] }))).rejects.toThrow(MessageRefused);
+  await add(() => TEXTS.map(job));
   const seen: unknown[] = [];
   await inboxHandler(
     { settings, messageType: 'job', raw: true },

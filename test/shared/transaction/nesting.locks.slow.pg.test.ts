@@ -1,38 +1,39 @@
 /** On one connection, a lock makes no nested transaction wait. */
-import { afterAll, beforeEach, expect, test, vi } from 'vitest';
+import { afterAll, expect, test } from 'vitest';
+import {
+  asPool,
+  closeConnections,
+  inboxHandler,
+  withTransaction,
+} from '../../../shared/lambda/postgres/index.ts';
+import { readSettings } from '../../../shared/lambda/settings/environment.ts';
 import { createMigratedDatabase } from '../../support/migrated.ts';
-import { watchWarnings } from '../../support/warnings.ts';
 
 const db = await createMigratedDatabase();
 await db.pool.query(
   'CREATE TABLE accounts (id int, "for" int, "update" int); INSERT INTO accounts VALUES (1)',
 );
-afterAll(() => db.drop());
-// A process gives the warning only once.
-beforeEach(() => void vi.resetModules());
+afterAll(() => closeConnections().then(db.drop));
+const settings = readSettings({ RELAYBOX_DATABASE_URL: db.url });
 
-/** Runs lines of `sender: SQL`, and returns the warnings. Lines that are joined by `&` are sent at once. */
-async function warningsOf(lines: string): Promise<string[]> {
-  const { asPool, closeConnections, withTransaction } = await import(
-    '../../../shared/lambda/postgres/index.ts'
-  );
-  const { readSettings } = await import('../../../shared/lambda/settings/environment.ts');
-  const warnings = watchWarnings();
-  const settings = readSettings({ RELAYBOX_DATABASE_URL: db.url });
-  await withTransaction(
-    async ({ tx }) => {
-      const pool = asPool(tx);
-      const senders = { tx, a: await pool.connect(), b: await pool.connect(), pool };
-      for (const step of lines.split(' | ')) {
-        const sent = step.split(' & ').map((line) => line.split(': '));
-        await Promise.all(sent.map(([name, text]) => senders[name].query(text)));
-      }
-    },
-    { settings },
-  ).finally(closeConnections);
-  return warnings();
+/** Runs lines of `sender: SQL` in a job, which catches their errors. Lines that are joined by `&` are sent at once. */
+async function outcomeOf(lines: string): Promise<string> {
+  await db.pool.query('DELETE FROM inbox_messages');
+  const job = { source: 'shop', id: 'a', messageType: 'job', payload: {} };
+  await withTransaction(({ inbox }) => inbox.add(job), { settings });
+  await inboxHandler({ settings, messageType: 'job' }, async (_, { tx }) => {
+    const pool = asPool(tx);
+    const senders = { tx, a: await pool.connect(), b: await pool.connect(), pool };
+    for (const step of lines.split(' | ')) {
+      const sent = step.split(' & ').map((line) => line.split(': '));
+      await Promise.allSettled(sent.map(([name, text]) => senders[name].query(text)));
+    }
+  })({});
+  const [{ state, last_error }] = (await db.pool.query('TABLE inbox_messages')).rows;
+  return state === 2 ? 'committed' : `${state === 3 ? 'Failed' : 'waiting'}: ${last_error}`;
 }
 
+const REFUSED = /^Failed: .*both asked for a lock/;
 const LOCK = 'SELECT * FROM accounts FOR UPDATE';
 const overlapping = (text: string) =>
   `a: BEGIN | a: ${text} | b: BEGIN | b: ${text} | b: ${text} | b: COMMIT | a: COMMIT`;
@@ -46,13 +47,13 @@ test.each([
   'SELECT pg_catalog.pg_try_advisory_xact_lock(1)',
   'SELECT pg_advisory_lock(1), pg_advisory_unlock(1)',
   'LOCK TABLE accounts',
-])('two overlapping transactions that send %s commit, with one warning', async (text) => {
-  expect(await warningsOf(overlapping(text))).toEqual([expect.stringMatching(/lock.*update can be lost/)]);
+])('two overlapping transactions that send %s fail their message at once', async (text) => {
+  expect(await outcomeOf(overlapping(text))).toMatch(REFUSED);
 });
 
-test('two transactions that begin at once on tx itself get the warning too', async () => {
+test('two transactions that begin at once on tx itself are refused too', async () => {
   const lines = `tx: BEGIN & tx: BEGIN | tx: ${LOCK} & tx: ${LOCK} | tx: COMMIT & tx: COMMIT`;
-  expect(await warningsOf(lines)).toHaveLength(1);
+  expect(await outcomeOf(lines)).toMatch(REFUSED);
 });
 
 test.each([
@@ -72,6 +73,6 @@ test.each([
     `tx: BEGIN | tx: ${LOCK} | tx: BEGIN | tx: ${LOCK} | tx: COMMIT | tx: COMMIT`,
   ],
   ["a lock of the handler's own", `tx: ${LOCK} | a: BEGIN | a: ${LOCK} | pool: ${LOCK} | a: COMMIT`],
-])('there is no warning for %s', async (_, lines) => {
-  expect(await warningsOf(lines)).toEqual([]);
+])('%s can commit', async (_, lines) => {
+  expect(await outcomeOf(lines)).toBe('committed');
 });
