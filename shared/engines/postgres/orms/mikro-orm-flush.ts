@@ -1,6 +1,7 @@
 /** Finds the managers that may hold a change for `tx`. MikroORM keeps no list of a manager's forks. */
 import { isDeepStrictEqual } from 'node:util';
 import { TransactionError } from '../../../core/errors.ts';
+import type { WriteBuffer } from '../../../transaction/clients.ts';
 
 type Work = (manager: Flushable) => unknown;
 
@@ -11,6 +12,7 @@ interface Methods {
   getContext(validate?: boolean): Flushable;
   clear(): void;
   flush(): Promise<void>;
+  rollback(): Promise<void>;
   transactional(work: Work, options?: object): Promise<unknown>;
 }
 
@@ -30,24 +32,36 @@ export interface Flushable extends Methods {
 }
 
 interface State {
+  readonly manager: Flushable;
   readonly parent: State | undefined;
   /** Set on the fork of `transactional()`. MikroORM has flushed that fork itself, or has rolled it back. */
   ended?: 'committed' | 'rolled back';
   /** What it held when the application was told that all its changes had failed. */
   failedWith?: unknown;
-  /** Its entities have kept changes from a `transactional()` that was rolled back. */
+  /** Its entities have kept changes from a nested transaction that was rolled back. */
   holdsUndone?: boolean;
 }
 
+/** What a manager held when a nested transaction began. */
+interface Snapshot {
+  readonly content: unknown;
+  readonly wasFlushed: boolean;
+}
+
 const MIXED_CHANGES =
-  'A MikroORM manager has unflushed changes, and others from an em.transactional() that was rolled back. A flush would write both, so nothing was committed. Flush before that transaction, and call em.clear() when you catch its error';
+  'A MikroORM manager has unflushed changes, and others from a nested transaction that was rolled back. A flush would write both, so nothing was committed. Flush before that transaction, and call em.clear() after its rollback';
 
 /** A lent manager and all its forks. */
-export class Forks {
+export class Forks implements WriteBuffer {
   /** A cleared manager leaves until its next use, because a stream makes a fork for each row. */
   readonly #inUse = new Map<Flushable, State>();
   readonly #deleted = new WeakSet<object>();
   readonly #methods: Methods;
+  readonly #snapshots = new WeakMap<object, ReadonlyMap<State, Snapshot>>();
+  /** The savepoints of `flush` and `transactional`. Their errors are handled without a snapshot of every manager. */
+  readonly #ownSavepoints = new WeakSet<object>();
+  /** How many calls of those two may be about to open one. */
+  #opening = 0;
 
   constructor(manager: Flushable) {
     this.#methods = Object.getPrototypeOf(manager);
@@ -67,9 +81,24 @@ export class Forks {
     }
   }
 
+  noteSavepoint(savepoint: object): void {
+    if (this.#opening > 0) this.#ownSavepoints.add(savepoint);
+    else this.#snapshots.set(savepoint, snapshotsOf(this.#unended()));
+  }
+
+  noteRollback(savepoint: object): void {
+    if (this.#ownSavepoints.has(savepoint)) return;
+    const snapshots = this.#snapshots.get(savepoint);
+    for (const state of this.#unended()) noteUndone(state, snapshots?.get(state));
+  }
+
+  #unended(): State[] {
+    return [...this.#inUse.values()].filter(({ ended }) => !ended);
+  }
+
   #watch(manager: Flushable, parent: State | undefined): Flushable {
     const methods = this.#methods;
-    const state: State = { parent };
+    const state: State = { manager, parent };
     const wrapped: Methods = {
       fork: (options) => this.#watch(methods.fork.call(manager, options), state),
       getContext: (validate) => {
@@ -82,6 +111,11 @@ export class Forks {
         forgetFailure(state);
       },
       flush: () => this.#flushOne(manager, state),
+      rollback: async () => {
+        await methods.rollback.call(manager);
+        // MikroORM has emptied its queues since the statement.
+        state.failedWith &&= contentOf(manager);
+      },
       transactional: (work, options) => this.#transactional(manager, state, work, options),
     };
     return Object.assign(manager, wrapped);
@@ -91,21 +125,28 @@ export class Forks {
     const unit = manager.getUnitOfWork(false);
     for (const entity of unit.getPersistStack()) this.#deleted.delete(entity);
     const removed = [...unit.getRemoveStack()];
+    this.#opening++;
     try {
       await this.#methods.flush.call(manager);
     } catch (error) {
       state.failedWith = contentOf(manager);
       throw error;
+    } finally {
+      this.#opening--;
     }
     forgetFailure(state);
     for (const entity of removed) this.#deleted.add(entity);
   }
 
   async #transactional(manager: Flushable, state: State, work: Work, options?: object): Promise<unknown> {
-    const before = contentOf(manager);
-    const wasFlushed = isFlushed(manager);
+    // A fork can share the entities of the managers above it, and MikroORM does not restore them.
+    const snapshots = snapshotsOf(lineOf(state));
     let inner: State | undefined;
+    let started = false;
+    this.#opening++;
     const noteFork: Work = (fork) => {
+      started = true;
+      this.#opening--;
       // A transaction that joins another gets no fork.
       if (fork !== manager) inner = this.#inUse.get(fork.getContext(false));
       return work(fork);
@@ -116,12 +157,8 @@ export class Forks {
       return result;
     } catch (error) {
       if (inner) inner.ended = 'rolled back';
-      // The fork shares the manager's entities, and MikroORM does not restore them.
-      const after = contentOf(manager);
-      if (!isDeepStrictEqual(before, after)) {
-        state.holdsUndone = true;
-        state.failedWith = wasFlushed ? after : undefined;
-      }
+      if (!started) this.#opening--;
+      for (const [each, snapshot] of snapshots) noteUndone(each, snapshot);
       throw error;
     }
   }
@@ -133,6 +170,29 @@ export class Forks {
       if (this.#deleted.has(entity) && !unit.getPersistStack().has(entity)) unit.unsetIdentity(entity);
     }
   }
+}
+
+function lineOf(state: State): State[] {
+  return state.parent ? [state, ...lineOf(state.parent)] : [state];
+}
+
+function snapshotsOf(states: readonly State[]): Map<State, Snapshot> {
+  return new Map(
+    states.map((state) => [
+      state,
+      { content: contentOf(state.manager), wasFlushed: isFlushed(state.manager) },
+    ]),
+  );
+}
+
+/** @param before undefined if the manager was first used inside the transaction that has rolled back */
+function noteUndone(state: State, before: Snapshot | undefined): void {
+  const after = contentOf(state.manager);
+  if (isFlushed(state.manager) || isDeepStrictEqual(before?.content, after)) return;
+  // Changes that an earlier rollback has undone are not worth keeping either.
+  const hadNoneToKeep = !before || before.wasFlushed || isDeepStrictEqual(before.content, state.failedWith);
+  state.holdsUndone = true;
+  state.failedWith = hadNoneToKeep ? after : undefined;
 }
 
 function isRolledBack({ ended, parent }: State): boolean {
@@ -150,7 +210,9 @@ function isFlushed(manager: Flushable): boolean {
   if (unit.getPersistStack().size > 0 || unit.getRemoveStack().size > 0) return false;
   return [...unit.getIdentityMap()].every((entity) => {
     const stored = unit.getOriginalEntityData(entity);
-    return !stored || comparator.matching(entity.constructor, stored, comparator.prepareEntity(entity));
+    // Without stored data, it is a mere reference, or a new entity that a flush would insert.
+    if (!stored) return !Object(entity).__helper?.__initialized;
+    return comparator.matching(entity.constructor, stored, comparator.prepareEntity(entity));
   });
 }
 

@@ -190,3 +190,48 @@ test('the forks of a stream are not kept', async () => {
   await produce((em) => Array.fromAsync(em.stream(Shop)));
   expect(beforeFlush).toHaveBeenCalledTimes(1);
 });
+
+describe.each(
+  Object.entries({
+    'em.rollback()': async (em, _tx, work) => {
+      await em.begin();
+      await work(em);
+      await em.rollback();
+    },
+    'a ROLLBACK on tx': async (em, tx, work) => {
+      await tx.query('BEGIN');
+      await work(em);
+      await tx.query('ROLLBACK');
+    },
+    'a ROLLBACK around a new manager': async (_em, tx, work) => {
+      await tx.query('SAVEPOINT a');
+      await work(await mikroOrmManager(orm, tx));
+      await tx.query('ROLLBACK TO a');
+    },
+  }),
+)('after %s', (_, undone) => {
+  test.each(
+    Object.entries({
+      'a new entity': (em) => create(em, 'a'),
+      'a change': async (em) => Object.assign(await em.findOne(Shop, 'old'), { name: 'renamed' }),
+    }),
+  )('%s is not flushed, and the rest commits', async (_, work) => {
+    await produce(async (em, tx) => {
+      create(em.fork(), 'kept');
+      await undone(em, tx, work);
+    });
+    expect(await names()).toEqual(['kept', 'old']);
+  });
+});
+
+test("a change to the manager's entity in a fork's failed transaction is not flushed", async () => {
+  await produce(async (em) => {
+    const shop = await em.findOne(Shop, 'old');
+    const failing = async () => {
+      shop.name = 'renamed';
+      throw new Error('declined');
+    };
+    await em.fork({ clear: false }).transactional(failing).catch(ignore);
+  });
+  expect(await names()).toEqual(['old']);
+});
