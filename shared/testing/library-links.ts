@@ -1,6 +1,5 @@
-import { existsSync, symlinkSync } from 'node:fs';
+import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { readJsonFile } from '../core/text-file.ts';
 
 /** Both paths start at the package's folder. `target` is the link, and `source` is the library. */
 interface Link {
@@ -18,7 +17,7 @@ export function linkLibraries(packageFolder: string): string | undefined {
   const list = join(packageFolder, 'native', 'pg-symlinks.json');
   if (!existsSync(list)) return undefined;
   try {
-    for (const link of readJsonFile<Link[]>(list)) createLink(packageFolder, link);
+    for (const link of JSON.parse(readFileSync(list, 'utf8')) as Link[]) createLink(packageFolder, link);
     return undefined;
   } catch (error) {
     return error instanceof Error ? error.message : String(error);

@@ -1,7 +1,7 @@
 /** An ordinary mistake in an application loses nothing, and the right programs that resemble one still work. */
 import middy from '@middy/core';
 import { afterAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { messageId, Rejected } from '../../shared/index.ts';
+import { messageId, Rejected, textPayload } from '../../shared/index.ts';
 import { inboxBatchHandlerFor } from '../../shared/lambda/functions/inbox-batch-handler.ts';
 import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
 import { sqsConsumerFor } from '../../shared/lambda/functions/sqs-consumer.ts';
@@ -91,6 +91,8 @@ const mistakes = {
       // A helper only logs its errors.
     }
   },
+  'a refused textPayload() that is caught': ({ outbox }) =>
+    (async () => outbox.add({ ...message, payload: textPayload('') }))().catch(ignore),
   'a refused job that is caught': ({ inbox }) => inbox.add({ source: 'shop', id: 'a' }).catch(ignore),
   'a refused cancel that is caught': ({ outbox }) => outbox.cancel('no UUID').catch(ignore),
   'a refused add in a nested transaction that commits': ({ tx, outbox }) =>
@@ -167,6 +169,12 @@ describe('a handler that returns after its signal has aborted', () => {
       abort.mockRestore();
     }
     expect([await run(writing(work)), await stored()]).toEqual(['committed', [1, 0]]);
+  });
+
+  test('can replace it with one of its own', async () => {
+    const { signal } = new AbortController();
+    const work = (tools) => void expect(Object.assign(tools, { signal }).signal).toBe(signal);
+    expect(await handlers.inboxHandler(work)).toBe('committed');
   });
 
   test('is retried if it answers the abort with a failure', async () => {
@@ -248,6 +256,14 @@ describe('behind transactional()', () => {
     gate.resolve();
     await expect(request).rejects.toThrow('declined');
     expect(await stored()).toEqual([0, 2]);
+  });
+
+  test('a call in a later before hook is nested', async () => {
+    const handler = route()
+      .before(async ({ context }) => void (await add({ context }).catch(ignore)))
+      .handler(respond({ statusCode: 201 }));
+    await expect(handler({}, context())).rejects.toThrow('was refused inside another');
+    expect(await stored()).toEqual([0, 0]);
   });
 
   test('a nested call fails only its own request', async () => {

@@ -53,7 +53,7 @@ const DIFFERENCES: [string, (on: Knex) => PromiseLike<unknown>, unknown, unknown
     'parallel locks',
     (on) => Promise.all([1, 2, 3].map(() => on.transaction(debit))).then(() => accounts(on).pluck('balance')),
     [70],
-    [90],
+    'RELAYBOX_TRANSACTION',
   ],
 ];
 

@@ -16,6 +16,10 @@ const SIGNAL: PropertyDescriptor = {
     this[OFFER].taken = true;
     return this[OFFER].signal;
   },
+  /** A wrapper may replace it, as with one from `AbortSignal.any`. */
+  set(this: object, value: unknown): void {
+    Object.defineProperty(this, 'signal', { value, enumerable: true, configurable: true, writable: true });
+  },
 };
 
 /** Adds `signal` to the tools. Relaybox itself must not spread the result, because that reads it. */

@@ -64,10 +64,9 @@ test('copies that do not meet get no warning', async () => {
   expect(warnings()).toEqual([]);
 });
 
-test("a transaction inside another copy's gets the warning of any nested one", async () => {
-  const warnings = watchWarnings();
-  await handleOne(app, () => library.withTransaction(() => undefined));
-  expect(warnings()).toEqual([expect.stringContaining('has a transaction of its own')]);
+test("a caught nested call fails the other copy's transaction", async () => {
+  const nested = () => library.withTransaction(() => undefined).catch(() => undefined);
+  await expect(app.withTransaction(nested)).rejects.toThrow('refused inside another transaction');
 });
 
 test("a caught join fails the other copy's transaction", async () => {

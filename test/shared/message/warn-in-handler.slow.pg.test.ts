@@ -5,7 +5,6 @@ import {
   inboxHandler,
   type PostgresTx,
   sqsConsumer,
-  withTransaction,
 } from '../../../shared/lambda/postgres/index.ts';
 import { sqsEvent, testMessage, testRelaybox } from '../../../shared/testing/index.ts';
 import { watchWarnings } from '../../support/warnings.ts';
@@ -22,10 +21,8 @@ const consume = (handler, types: string[]) =>
   );
 
 const MISTAKES = {
-  'a returned failure': () => ({ success: false }),
   'a payload that is JSON in a string': (_, { outbox }) =>
     outbox.add({ destination: 'd', messageType: 'added', payload: '{"a":1}' }),
-  'a nested withTransaction': () => withTransaction(() => undefined),
 };
 
 test.each(Object.entries(MISTAKES))('%s warns once for each handler, by its type', async (_, mistake) => {

@@ -6,7 +6,6 @@ import {
   withTransaction,
 } from '../../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../../shared/testing/index.ts';
-import { watchWarnings } from '../../support/warnings.ts';
 
 const box = await testRelaybox({
   url: inject('postgresUrl'),
@@ -21,7 +20,7 @@ async function credit({ tx, outbox }: Tools): Promise<void> {
 }
 
 /** It has no context and no settings, and the environment names no database. */
-const creditAlone = () => withTransaction(credit);
+const creditAlone = () => withTransaction(credit, { nested: 'separate' });
 
 const failsOnce = (work) => async (message: { attempt: number }, tools: Tools) => {
   await work(tools);
@@ -42,12 +41,10 @@ it.each([
   expect(await creditsAfterRetry(handler)).toEqual([1, 1]);
 });
 
-it('runs a separate call on the test database too, and warns once', async () => {
-  const warnings = watchWarnings();
+it('runs a separate call on the test database too', async () => {
   expect(await creditsAfterRetry(inboxHandler({ messageType: 'refund' }, failsOnce(creditAlone)))).toEqual([
     2, 2,
   ]);
-  expect(warnings()).toEqual([expect.stringContaining('withTransaction')]);
 });
 
 it("runs a call inside one that has the box's context on the test database", async () => {

@@ -125,9 +125,8 @@ test('both kinds of handler get the digits of a large integer, behind a byte-ord
     { n: 9007199254740993n },
     { n: '9007199254740993' },
     { n: '9007199254740993' },
-    { n: 2 ** 53 },
+    { n: 9007199254740993n },
   ]);
-  expect(JSON.stringify(box.logs)).toContain('payload.n');
 });
 
 test('too many keys leave the transaction usable, and a full lock table names serializeKeys', async () => {

@@ -8,6 +8,8 @@ test.each([
   ['an error', runInNewContext('new TypeError("of another realm")')],
   ['a list with a list with an error', [[1], [new Error('private')]]],
   ['a list with a rejection of allSettled', await Promise.allSettled([1, Promise.reject('private')])],
+  ['a rejection of allSettled', { index: 1, reason: new Error(), status: 'rejected' }],
+  ['the status 503', Object.create({ statusCode: '503' })],
   ['batchItemFailures', { batchItemFailures: [{ itemIdentifier: 'a' }] }],
   ['a list with the status 502', [{ statusCode: 200 }, { statusCode: 502 }]],
   ['the status 404', new Response(null, { status: 404 })],
@@ -43,6 +45,7 @@ const { proxy, revoke } = Proxy.revocable({}, {});
 revoke();
 
 test.each<[string, () => unknown]>([
+  ['a business code', () => ({ statusCode: '1000' })],
   ['false', () => false],
   ['a redirect', () => Response.redirect('https://example.com/')],
   ["a client's result without an error", () => ({ data: { id: 'a' }, error: null })],
