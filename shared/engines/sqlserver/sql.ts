@@ -1,4 +1,5 @@
 import { defaults } from '../../core/defaults.ts';
+import { JOB_SOURCE_PREFIX } from '../../message/job-key.ts';
 
 /** The collation of our own text columns. It compares code points, but still ignores trailing spaces. */
 export const BINARY = 'Latin1_General_100_BIN2';
@@ -115,4 +116,9 @@ WHERE NOT EXISTS (SELECT 1 FROM ${table} AS x WITH (UPDLOCK, HOLDLOCK, ROWLOCK) 
 /** Not leased. That includes a row another program marked Processing without a lease, which would otherwise be stuck. */
 export function free(alias: string): string {
   return `(${alias}.[State] = 0 OR (${alias}.[State] = 1 AND (${alias}.[LockedUntilUtc] IS NULL OR ${alias}.[LockedUntilUtc] <= ${now})))`;
+}
+
+/** The inbox row is a job with a `jobKey`. */
+export function isJob(alias: string): string {
+  return `${alias}.[Source] LIKE N'${JOB_SOURCE_PREFIX}%'`;
 }

@@ -7,7 +7,7 @@ import type { ClaimedInboxMessage } from '../../../inbox/store/store.ts';
 import { digestOf } from '../digest.ts';
 import { besides, writing } from '../hints.ts';
 import type { Names } from '../names.ts';
-import { idText, iso, later, now, untilError } from '../sql.ts';
+import { idText, isJob, iso, later, now, untilError } from '../sql.ts';
 import { markUnderKeys, underKey } from './keys.ts';
 
 /**
@@ -142,9 +142,13 @@ WHERE ${fence('f.[token]')}`;
   return (executor) => executor.query(text, [JSON.stringify(rows)]);
 }
 
-/** Gives messages back. `LostLeases` stays: a message that was to run alone must still run alone. */
+/**
+ * Gives messages back. `LostLeases` stays: a message that was to run alone must still run alone. A job with a `jobKey`
+ * gets a start time, the only trace of its claim. It may have called a provider under its id, so it must not be replaced.
+ */
 export function releasing(names: Names, messages: readonly ClaimedInboxMessage[]): Write {
-  return updating(names, `[State] = 0, ${refundAttempt}, ${endLease}`, messages);
+  const started = `[AttemptStartedAtUtc] = IIF(${isJob('i')}, ${now}, i.[AttemptStartedAtUtc])`;
+  return updating(names, `[State] = 0, ${refundAttempt}, ${endLease}, ${started}`, messages);
 }
 
 /** Gives the same values to each message that still has its lease. */

@@ -13,6 +13,7 @@ export const migrationFiles = [
   '0011_jobs.sql',
   '0012_traffic.sql',
   '0013_one_type.sql',
+  '0014_job_keys.sql',
 ] as const;
 
 /** The schema version that this build works with. */

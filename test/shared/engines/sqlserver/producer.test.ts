@@ -29,6 +29,16 @@ describe('the inbox on SQL Server', () => {
       });
   });
 
+  it('sends a jobKey in a call that earlier procedures refuse, and then says to migrate', async () => {
+    const tooMany = Object.assign(new Error('Too many arguments specified.'), { number: 8144 });
+    const tx = {
+      query: async (call: string) => (call.includes('@jobs = 1') ? Promise.reject(tooMany) : { rows: [] }),
+    };
+    const keyed = { messageType: 'renew', jobKey: 's1', payload: 1, delaySeconds: 1 };
+    for (const call of [sqlServerInbox().add, sqlServerInbox().cancel])
+      await expect(call(tx, keyed)).rejects.toThrow(/cannot take a jobKey.*relaybox migrate/);
+  });
+
   it('refuses a job for which the procedure reports another type', async () => {
     const tx = {
       query: async (_: string, [json]: readonly unknown[] = []) => ({

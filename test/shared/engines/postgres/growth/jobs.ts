@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { Deadline } from '../../../../../shared/core/deadline.ts';
+import { addToInbox } from '../../../../../shared/inbox/add/add.ts';
 import type { FullInboxStore } from '../../../../../shared/inbox/store/store.ts';
 import type { Gauge } from '../../../../../shared/operations/causes/cause.ts';
 import { CauseWatch } from '../../../../../shared/operations/causes/watch.ts';
@@ -155,5 +156,19 @@ export function handler(each: number, lanes = (_size: number): number => 1): Job
       } while (handled < each);
       await inbox.secondsToNextDue(request);
     }
+  };
+}
+
+/** Adds the job keys from 1 to `count` again, without a delay. */
+export function moveJobs(count: number): Job {
+  return async ({ inbox }) => {
+    const transaction = await begin(inbox);
+    for (let n = 1; n <= count; n++)
+      await addToInbox(
+        (rows) => inbox.add(transaction, rows),
+        { messageType: LANE, jobKey: String(n), payload: n },
+        {},
+      );
+    await transaction.commit();
   };
 }

@@ -75,6 +75,8 @@ describe('the statements and procedures of SQL Server', () => {
     { by: 'ingest', parameter: 1 },
     { by: 'inbox.add', parameter: 0, routine: 'relaybox_inbox_add' },
     { by: 'inbox.add with a delay', parameter: 0, routine: 'relaybox_inbox_add' },
+    { by: 'inbox.add with a jobKey', parameter: 0, routine: 'relaybox_inbox_add' },
+    { by: 'inbox.cancel with a jobKey', parameter: 0, routine: 'relaybox_inbox_cancel' },
     { by: 'inbox.cancel', parameter: 0, routine: 'relaybox_inbox_cancel' },
   ])('take every field from the JSON that "$by" sends', ({ by, parameter, routine }) => {
     const call = sent.find((one) => one.by === by);

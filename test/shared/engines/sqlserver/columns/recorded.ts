@@ -81,6 +81,12 @@ async function otherStatements(answering: Answering): Promise<Sent[]> {
   await addRows(database('inbox.add with a delay'), names, [
     { ...inboxRow(), delaySeconds: 1, sendAt: '2030-01-01T00:00:00.000Z' },
   ]);
+  await addRows(database('inbox.add with a jobKey'), names, [{ ...message, job: 'replaces' }]);
+  await cancelRow(database('inbox.cancel with a jobKey'), names, {
+    consumer: '',
+    source: 's',
+    partitionKey: 'k',
+  });
   await cancelRow(database('inbox.cancel'), names, { consumer: '', source: 's', externalMessageId: 'i' });
 
   const duplicate = Object.assign(new Error('Duplicate key'), { number: 2601 });
