@@ -3,13 +3,24 @@ import * as z from 'zod';
 
 export const InvoiceId = z.object({ invoiceId: z.string().min(1) });
 export const Invoice = InvoiceId.extend({ cents: z.int().positive(), card: z.string() });
+const Renewal = z.object({
+  subscriptionId: z.string().min(1).max(200),
+  cents: z.int().positive(),
+  card: z.string(),
+});
+export const Subscription = Renewal.extend({
+  periodDays: z.int().min(1).max(366),
+  changedAt: z.iso.datetime(),
+});
 
 export const messages = defineMessages({
   // The webhook's events.
   'invoice.issued': { schema: Invoice },
   'invoice.paid': { schema: InvoiceId },
+  'subscription.changed': { schema: Subscription },
   // Our own jobs.
   'charge.due': { schema: Invoice },
   'charge.check': { schema: InvoiceId },
   'reminder.due': { schema: InvoiceId },
+  'renewal.due': { schema: Renewal },
 });

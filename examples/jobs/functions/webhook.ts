@@ -2,7 +2,7 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Context, LambdaFunctionURLEvent } from 'aws-lambda';
 import { withTransaction } from 'relaybox/postgres/lambda';
 import * as z from 'zod';
-import { Invoice, InvoiceId } from './messages.ts';
+import { Invoice, InvoiceId, Subscription } from './messages.ts';
 
 type Request = Pick<LambdaFunctionURLEvent, 'headers' | 'body' | 'isBase64Encoded'>;
 
@@ -10,6 +10,7 @@ const id = z.string().min(1).max(300);
 const Event = z.discriminatedUnion('type', [
   z.object({ id, type: z.literal('invoice.issued'), data: Invoice }),
   z.object({ id, type: z.literal('invoice.paid'), data: InvoiceId }),
+  z.object({ id, type: z.literal('subscription.changed'), data: Subscription }),
 ]);
 
 /** Stores the event and answers at once. The inbox drops an event whose id it already has. */
