@@ -154,9 +154,9 @@ describe('inbox.cancel', () => {
   );
 
   it.each(
-    [job.id, [named], { id: job.id }, { ...named, id: 1 }, { ...named, consumr: 'mail' }].map((given) => [
-      given,
-    ]),
+    [job.id, [named], { source: job.source }, { ...named, id: 1 }, { ...named, consumr: 'mail' }].map(
+      (given) => [given],
+    ),
   )('refuses %j, and leaves the transaction usable', async (given) => {
     const { tx } = await begin();
     await expect(inbox.cancel(tx, given as never)).rejects.toMatchObject({ name: 'MessageRefused' });

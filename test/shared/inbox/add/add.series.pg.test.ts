@@ -118,7 +118,9 @@ test("testTools replaces and cancels a typed job, whose key takes the place of i
   for (const n of [1, 2])
     await inbox.add({ messageType: 'renew', jobKey: 's1', payload: { n }, delaySeconds: DAY });
   expect(received()).toMatchObject([{ jobKey: 's1', payload: { n: 2 } }]);
-  const key = { messageType: 'renew', jobKey: 's1' };
+  // @ts-expect-error A misspelt type would leave the job.
+  expect(await inbox.cancel({ messageType: 'renwe', jobKey: 's1' })).toBe('unknown');
+  const key = { messageType: 'renew', jobKey: 's1' } as const;
   expect([await inbox.cancel(key), await inbox.cancel(key), received()]).toEqual([
     'cancelled',
     'unknown',
