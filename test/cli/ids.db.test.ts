@@ -10,9 +10,10 @@ const { ask, row } = operatingOn(db);
 const id = await row(failedColumns());
 const run = (...args: string[]) => cli([...args, '--url', db.url]);
 
-test.each([` ${id}`, `${id}\r`, id.toUpperCase()])(
+test.each([() => ` ${id}`, () => `${id}\r`, () => id.toUpperCase()])(
   'a row id is found with spaces around it, and in any case (%#)',
-  async (pasted) => {
+  async (paste) => {
+    const pasted = paste();
     expect((await ask({ command: 'trace', id: pasted })).messages).toMatchObject([{ id }]);
     expect((await ask({ command: 'show', id: pasted })).messages).toMatchObject([{ id }]);
     expect((await ask({ command: 'requeue', ids: [pasted], dryRun: true })).changed).toHaveLength(1);

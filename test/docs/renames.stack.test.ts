@@ -112,7 +112,8 @@ async function survives(label: string, before: Service, change: () => Promise<Se
   await after.ingest(delivered);
   await after.request({
     send: [named('new')],
-    jobs: [named('waiting'), named('last', keyed)],
+    // Under a new type, the repeat of an id would be refused.
+    jobs: [...(after.sends === before.sends ? [named('waiting')] : []), named('last', keyed)],
     cancel: `${label} paid`,
   });
   await sql('TRUNCATE refused');

@@ -106,7 +106,7 @@ describe('in any server language', () => {
     holder.release();
     expect(end).toMatchObject({
       kind: 'failure',
-      failure: { cause: 'error', reason: expect.stringContaining('нечто пошло не так') },
+      failure: { cause: 'connection lost', reason: expect.stringContaining('нечто пошло не так') },
     });
   });
 
