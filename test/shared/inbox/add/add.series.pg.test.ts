@@ -3,7 +3,11 @@ import { afterAll, afterEach, beforeEach, expect, inject, test, vi } from 'vites
 import * as z from 'zod';
 import { toInboxRow } from '../../../../shared/inbox/add/row.ts';
 import { defineMessages, type Message, type NewInboxMessage } from '../../../../shared/index.ts';
-import { inboxHandler, withTransaction } from '../../../../shared/lambda/postgres/index.ts';
+import {
+  inboxBatchHandler,
+  inboxHandler,
+  withTransaction,
+} from '../../../../shared/lambda/postgres/index.ts';
 import { testRelaybox, testTools } from '../../../../shared/testing/index.ts';
 import { cli } from '../../../support/cli.ts';
 
@@ -89,6 +93,21 @@ test("a replay runs at once, and leaves the series' waiting job alone", async ()
     { payload: 2 },
   ]);
   expect([await after('29d'), await after('1d')]).toEqual([3, 4]);
+});
+
+test("a replay beside a new job in a batch leaves its series' waiting job alone", async () => {
+  const handler = inboxBatchHandler<number>({ messageType: job.messageType }, (jobs, { inbox }) =>
+    inbox.add(
+      jobs.map(({ jobKey, payload }) => ({ ...job, jobKey, payload: payload + 1, delaySeconds: DAY })),
+    ),
+  );
+  const { id } = await add({ ...job, payload: 1 });
+  for (const wait of ['0s', '1d'] as const) await box.advance(wait).then(() => handler({}, box.context()));
+  await run('replay', id, '--reason', 'test');
+  await add({ ...job, jobKey: 'another', payload: 10 });
+  await handler({}, box.context());
+  const waiting = (await box.received()).filter(({ outcome }) => outcome === 'waiting');
+  expect(waiting.map(({ payload }) => payload).sort()).toEqual([11, 3]);
 });
 
 test('sendAt counts from a faked date', async () => {

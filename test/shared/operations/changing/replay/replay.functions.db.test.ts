@@ -24,7 +24,7 @@ const options = { settings, messageType: 'order.placed' };
 const replay = (more = {}) =>
   maintainFor(adminEngine)({ settings })({ command: 'replay', all: true, ...lane, ...signed, ...more });
 
-it('a batch gets the replayed messages of a key ahead of its new one, each with its own count', async () => {
+it('the replayed messages of a key get a batch of their own, ahead of its new one', async () => {
   await processed(['a0', 'a1']);
   await db.inbox.ingest([inboxRow({ externalMessageId: 'a2', partitionKey: 'a' })]);
   await replay();
@@ -32,7 +32,7 @@ it('a batch gets the replayed messages of a key ahead of its new one, each with 
   await inboxBatchHandlerFor(lambdaEngine)(options, (messages) => {
     batches.push(messages.map(({ id, replay }) => `${id} ${replay}`));
   })({});
-  expect(batches).toEqual([['a0 1', 'a1 1', 'a2 undefined']]);
+  expect(batches).toEqual([['a0 1', 'a1 1'], ['a2 undefined']]);
 });
 
 it('onFailed sees the count, and a message that a handler adds does not inherit it', async () => {
