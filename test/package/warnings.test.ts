@@ -10,12 +10,12 @@ const [, setup] = /```js\n(\/\/ fail-on-warnings\.js\n.*?)```/s.exec(readFileSyn
 const RUNNERS = {
   Jest: {
     command: [join(full, 'node_modules/.bin/jest'), '--json', '--setupFilesAfterEnv=./fail-on-warnings.js'],
-    start: "const { messageId, RetryAfter } = require('relaybox'), mocks = jest;",
+    start: "const { RetryAfter } = require('relaybox'), mocks = jest;",
     files: { 'package.json': '{ "private": true }' },
   },
   Vitest: {
     command: [process.execPath, resolve('node_modules/vitest/vitest.mjs'), 'run', '--reporter=json'],
-    start: "import { messageId, RetryAfter } from 'relaybox'; const mocks = vi;",
+    start: "import { RetryAfter } from 'relaybox'; const mocks = vi;",
     files: {
       'vitest.config.js':
         "export default { test: { globals: true, setupFiles: ['./fail-on-warnings.js'] } };",
@@ -23,7 +23,7 @@ const RUNNERS = {
   },
 };
 
-const MISTAKE = "messageId('order', undefined);";
+const MISTAKE = "new RetryAfter('1h30m');";
 const PASSING = {
   quiet: "test('a', () => { process.emitWarning('of another library'); });",
   accepted: "test('a', () => { new RetryAfter(40 * 86400); });",
@@ -52,6 +52,6 @@ it.each(Object.entries(RUNNERS))('in %s, it fails the tests that cause a warning
   ]);
   expect(Object.fromEntries(outcomes)).toEqual({
     ...Object.fromEntries(Object.keys(PASSING).map((file) => [file, 'passed'])),
-    ...Object.fromEntries(Object.keys(FAILING).map((file) => [file, expect.stringContaining('messageId()')])),
+    ...Object.fromEntries(Object.keys(FAILING).map((file) => [file, expect.stringContaining('cannot read')])),
   });
 });
