@@ -129,6 +129,13 @@ test('deliver gives a handler its jobKey', async () => {
   expect(runs).toMatchObject([{ source: 'self', jobKey: 's1' }]);
 });
 
+test('deliver replaces the job that waits under its jobKey', async () => {
+  const { runs, handler } = series(() => ({ ...job, delaySeconds: DAY }));
+  for (const _ of [1, 2]) await box.deliver(handler, 'renew', {}, { jobKey: 's1' });
+  const outcomes = (await box.received()).map(({ outcome }) => outcome);
+  expect([runs.length, outcomes]).toEqual([2, ['processed', 'processed', 'waiting']]);
+});
+
 test("testTools replaces and cancels a typed job, whose key takes the place of its type's partition key", async () => {
   const messages = defineMessages({
     renew: { schema: z.object({ n: z.number() }), partitionKey: () => 'all' },
