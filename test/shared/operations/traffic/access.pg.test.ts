@@ -68,7 +68,7 @@ test.each([
 test('an upgrade repairs nothing, and gives a login that you manage its new rights', async () => {
   const { admin, expectRecording } = await deployed(BEFORE_THE_MIGRATION);
   expect(await migrateOrCheck(admin, {})).toEqual({
-    applied: ['15 inbox times', '15 traffic', '16 routines', '16 producers'],
+    applied: ['15 inbox times', '15 traffic', '16 routines', '16 producers', '17 routines'],
     pending: [],
     missing: [],
     legacyIdentity: false,

@@ -32,6 +32,7 @@ describe('with 60 million rows', () => {
       '15 traffic',
       '16 routines',
       '16 producers',
+      '17 routines',
     ]);
   });
 
