@@ -44,10 +44,11 @@ const RELATIONS = `
       SELECT FROM pg_depend
       WHERE (classid, objid, objsubid) = ('pg_class'::regclass, c.oid, 0) AND deptype IN ('e', 'i'))`;
 
-/** Checks the relations `$1`, given the tables `$2` and the roles `$3` of `logins`. */
+/** Checks the relations `$1`, given the tables `$2` and the roles `$3` of `logins`. `$4` says that it is true. */
 const UNUSABLE = `
   WITH listed AS (
-    SELECT oid, relnamespace FROM pg_class WHERE oid IN (SELECT to_regclass(unnest($2::text[])))
+    SELECT oid, relnamespace FROM pg_class
+    WHERE oid IN (SELECT to_regclass(unnest($2::text[]))) OR $4 AND relnamespace = to_regnamespace('public')
   ), roles AS (
     -- Each role that a login can act as. A migration may also grant to a login by its name.
     SELECT oid, rolname, rolsuper OR rolbypassrls AS bypasses FROM pg_roles r
@@ -104,7 +105,13 @@ export async function unusableAmong(
   const own = services.flatMap((service) => relayboxTables(postgresNames(tablesOf(service))));
   const roles = logins.flatMap(({ roles }) => roles);
   const namedBySynth = logins.flatMap(({ namedBySynth }) => namedBySynth);
-  const rows = await query('postgres', url, UNUSABLE, [[...relations], [...listed, ...own], roles]);
+  const grantsPublic = logins.some(({ publicTables }) => publicTables);
+  const rows = await query('postgres', url, UNUSABLE, [
+    [...relations],
+    [...listed, ...own],
+    roles,
+    grantsPublic,
+  ]);
   return rows
     .map(({ nspname, relname, denied }) => ({
       name: nspname === 'public' ? String(relname) : `${nspname}.${relname}`,

@@ -36,7 +36,7 @@ function world(context: Record<string, unknown> = {}): World {
 }
 
 function relayboxIn({ stack, database }: World, props: Partial<RelayboxProps> = {}): Relaybox {
-  return new Relaybox(stack, 'Relaybox', { source: 'orders-service', database, ...props });
+  return new Relaybox(stack, 'Relaybox', { source: 'orders-service', database, logins: false, ...props });
 }
 
 /** The logical id of a construct's own resource. */
@@ -270,7 +270,7 @@ describe('the migration', () => {
 
   it('does not run at deployment if atDeploy is false', () => {
     const parts = world();
-    relayboxIn(parts, { migration: { atDeploy: false } });
+    relayboxIn(parts, { tables: { schema: 'public' }, migration: { atDeploy: false } });
     Template.fromStack(parts.stack).resourceCountIs('Custom::Trigger', 0);
   });
 });
@@ -623,6 +623,7 @@ describe('a database', () => {
     const relaybox = new Relaybox(stack, 'Relaybox', {
       source: 'orders-service',
       database: Database.fromInstance(instance, { databaseName: 'app' }),
+      logins: false,
     });
     relaybox.addHandler('OrderPlaced', { messageType: 'order.placed', code: inline });
     expect(() => app.synth()).not.toThrow();
@@ -660,7 +661,11 @@ describe('Relaybox', () => {
   it('derives its service name from its path, so two in one account stay apart', () => {
     const parts = world();
     const one = relayboxIn(parts);
-    const other = new Relaybox(parts.stack, 'Other', { source: 'orders-service', database: parts.database });
+    const other = new Relaybox(parts.stack, 'Other', {
+      source: 'orders-service',
+      database: parts.database,
+      logins: false,
+    });
     expect(one.serviceName).not.toBe(other.serviceName);
     expect(() => Template.fromStack(parts.stack)).not.toThrow();
   });

@@ -78,7 +78,13 @@ test.each([
   const app = new App({ outdir: `${folder}/cdk.out`, context });
   const { shop, queue, database, vpc } = layoutIn(app);
   const destinations = { orders: Destination.queue(queue, { keyed: false }) };
-  const relaybox = new Relaybox(shop, 'Relaybox', { source: 'shop', database, vpc, destinations });
+  const relaybox = new Relaybox(shop, 'Relaybox', {
+    source: 'shop',
+    database,
+    vpc,
+    logins: true,
+    destinations,
+  });
   relaybox.addMigration('Tables', { folder: `${folder}/migrations` });
   const code = handlerCode(`${folder}/add.ts`);
   relaybox.grantProduce(new lambda.Function(shop, 'Add', { ...common, vpc, code }));

@@ -33,7 +33,9 @@ test('the stacks of the last release keep their templates, but for hashes', asyn
 async function splitStacks(folder: string, layout: Layout): Promise<Record<string, object>> {
   const cdk = createRequire(resolve(folder, 'package.json'))('aws-cdk-lib');
   const constructs = await import(pathToFileURL(resolve(folder, 'infra/index.ts')).href);
-  const stacks = Object.entries(templatesOf(splitService(cdk, constructs, layout)));
+  const stacks = Object.entries(
+    templatesOf(splitService(cdk, constructs, layout, folder === '.' ? { logins: false } : {})),
+  );
   return Object.fromEntries(
     stacks.map(([path, { Resources = {}, Outputs }]) => [
       path,

@@ -3,9 +3,9 @@ import type { IClusterEngine, IInstanceEngine } from 'aws-cdk-lib/aws-rds';
 /** A database engine that Relaybox runs on. */
 export class Engine {
   /** PostgreSQL, on RDS or Aurora. */
-  static readonly POSTGRES = new Engine('postgres', 5432);
+  static readonly POSTGRES = new Engine('postgres', 5432, 'public');
   /** SQL Server, on RDS. */
-  static readonly SQLSERVER = new Engine('sqlserver', 1433);
+  static readonly SQLSERVER = new Engine('sqlserver', 1433, 'dbo');
 
   /** Looks up an engine by name: `postgres` or `sqlserver`. */
   static of(name: string): Engine {
@@ -28,9 +28,12 @@ export class Engine {
   readonly name: 'postgres' | 'sqlserver';
   /** @internal The engine's standard port. */
   readonly defaultPort: number;
+  /** @internal Where the library and the command line expect the tables, unless they are given a schema. */
+  readonly defaultSchema: string;
 
-  private constructor(name: 'postgres' | 'sqlserver', defaultPort: number) {
+  private constructor(name: 'postgres' | 'sqlserver', defaultPort: number, defaultSchema: string) {
     this.name = name;
     this.defaultPort = defaultPort;
+    this.defaultSchema = defaultSchema;
   }
 }

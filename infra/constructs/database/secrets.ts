@@ -36,6 +36,17 @@ export function warnOfAmbiguousArn(secret: secretsmanager.ISecret): void {
   );
 }
 
+/** True if a cluster or instance of this app was created with the secret. An imported server does not tell. */
+export function isMasterSecret(secret: secretsmanager.ISecret): boolean {
+  return secret.node.root.node.findAll().some((server) => {
+    const resource = server.node.tryFindChild('Resource');
+    if (!(resource instanceof rds.CfnDBCluster || resource instanceof rds.CfnDBInstance)) return false;
+    const master = (server as Partial<rds.DatabaseCluster>).secret;
+    // The server attaches a secret that it is given, and the attachment is a child of that secret.
+    return master?.secretArn === secret.secretArn || master?.node.scope === secret;
+  });
+}
+
 /** Lets a function store a new value in a secret that this app defines. The CDK's `grantWrite` allows much more. */
 export function grantSecretUpdate(grantee: iam.IGrantable, secret: secretsmanager.ISecret): void {
   const resourceArns = [secret.secretArn];

@@ -55,10 +55,9 @@ describe("with relaybox:emulator, a user's own stack", () => {
   });
 
   test('does not migrate with atDeploy: false', () => {
-    Template.fromStack(ownStack(true, { migration: { atDeploy: false } })).resourceCountIs(
-      'AWS::SSM::Parameter',
-      0,
-    );
+    Template.fromStack(
+      ownStack(true, { tables: { schema: 'public' }, migration: { atDeploy: false } }),
+    ).resourceCountIs('AWS::SSM::Parameter', 0);
   });
 });
 

@@ -40,6 +40,7 @@ function sideBySide(setup: Setup, { handlers = true } = {}) {
     database: given.database ?? databaseIn(stack),
     destinations: { orders: Destination.queue(new sqs.Queue(stack, 'Orders'), { format: 'plain' }) },
     inboxes: [{ source: 'payments' }],
+    logins: false,
     tracing: false,
     ...given,
   });

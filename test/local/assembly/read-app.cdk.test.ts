@@ -26,6 +26,7 @@ function service(scope: Construct, name: string, database: (stack: Stack) => Dat
   new Relaybox(stack, 'Relaybox', {
     source: name,
     database: database(stack),
+    logins: false,
     monitoring: { enabled: false },
   });
   return stack;

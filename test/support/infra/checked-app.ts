@@ -38,6 +38,7 @@ export function relayboxIn(parts: Parts, over: Partial<RelayboxProps> = {}): Rel
   return new Relaybox(parts.stack, 'Relaybox', {
     source: 'orders-service',
     database: parts.database,
+    logins: false,
     inboxes: [{ source: 'payments-service' }],
     monitoring: { enabled: false },
     ...over,

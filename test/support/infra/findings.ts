@@ -25,7 +25,7 @@ export function findings(
 ): string[] {
   const stack = newStack();
   const given = build(stack);
-  const props = { source: 'orders', database: given.database ?? databaseIn(stack), ...given };
+  const props = { source: 'orders', database: given.database ?? databaseIn(stack), logins: false, ...given };
   const relaybox = new Relaybox(stack, 'Relaybox', props);
   then(relaybox, stack);
   let found: string[] | undefined;

@@ -32,6 +32,7 @@ export function onPausingCluster(change: Partial<RelayboxProps> = {}) {
   const relaybox = new Relaybox(stack, 'Relaybox', {
     source: 'orders-service',
     database: Database.fromCluster(cluster, { databaseName: 'app' }),
+    logins: false,
     inboxes: [{ source: 'payments' }],
     sleep: true,
     ...change,

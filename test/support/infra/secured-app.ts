@@ -35,6 +35,7 @@ export function secured(change: Partial<RelayboxProps> = {}, database: { readonl
       databaseName: 'app',
       ...(database.iam && { iamUser: 'relaybox' }),
     }),
+    logins: false,
     destinations: {
       orders: Destination.queue(new sqs.Queue(stack, 'OrdersQueue', { enforceSSL: true })),
       events: Destination.eventBus(bus),

@@ -14,6 +14,7 @@ export function service(scope: Construct, name: string, build: Build = () => ({}
     destinations: { events: Destination.queue(new sqs.Queue(stack, 'Out'), { keyed: false }) },
     monitoring: { enabled: false },
     database: given.database ?? databaseIn(stack),
+    logins: false,
     ...given,
   });
 }

@@ -79,7 +79,12 @@ export const LAYOUTS = {
 } satisfies Record<string, Layout>;
 
 /** Builds a layout with a release's CDK and constructs. */
-export function splitService(cdk: typeof Cdk, constructs: typeof Constructs, layout: Layout): Cdk.App {
+export function splitService(
+  cdk: typeof Cdk,
+  constructs: typeof Constructs,
+  layout: Layout,
+  props: Partial<Constructs.RelayboxProps> = { logins: false },
+): Cdk.App {
   const { aws_ec2: ec2, aws_lambda: lambda } = cdk;
   const context = { 'aws:cdk:bundling-stacks': [], 'aws:cdk:disable-asset-staging': true };
   const app = new cdk.App({ context, treeMetadata: false });
@@ -114,6 +119,7 @@ export function splitService(cdk: typeof Cdk, constructs: typeof Constructs, lay
   const relaybox = new constructs.Relaybox(shop, 'Relaybox', {
     source: 'shop',
     database,
+    ...props,
     destinations,
     inboxes: [{ source: 'payments' }],
     ...placement,

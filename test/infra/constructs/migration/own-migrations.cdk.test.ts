@@ -262,7 +262,7 @@ describe('the synth', () => {
   });
 
   test('refuses the call with atDeploy: false', () => {
-    const relaybox = relayboxIn(part(), { migration: { atDeploy: false } });
+    const relaybox = relayboxIn(part(), { tables: { schema: 'public' }, migration: { atDeploy: false } });
     expect(() => relaybox.addMigration('Tables', project())).toThrow('migration.atDeploy is false');
   });
 
