@@ -15,7 +15,7 @@ const relaybox = new Relaybox(stack, 'Relaybox', {
   tables: { schema: 'relaybox' },
   logins: { tables: ['shop.orders', 'shop.invoices'] },
   destinations: { orders: Destination.queue(queue, { keyed: false, queueFacts: { encryption: 'sqs' } }) },
-  monitoring: { notify: 'causes', ...stack.node.tryGetContext('monitoring') },
+  monitoring: { ...stack.node.tryGetContext('monitoring') },
   alarmTopic: new Topic(stack, 'Alarms', { enforceSSL: true }),
 });
 const functions = {

@@ -1,4 +1,4 @@
-/** With `notify: 'causes'`, `DatabaseCause` alone reports an outage of the database. Other alarms read its gauge, and keep quiet. */
+/** `DatabaseCause` alone reports an outage of the database. Other alarms read its gauge, and keep quiet. */
 import type { Duration } from 'aws-cdk-lib';
 import { type IMetric, MathExpression, type Metric } from 'aws-cdk-lib/aws-cloudwatch';
 import { outageLevels } from '../../shared/operations/causes/cause.ts';

@@ -16,7 +16,7 @@ const LASTING_MINUTES = 5;
 /** Allowed for a metric's way from Lambda to CloudWatch. */
 const REPORTING_SECONDS = 120;
 
-/** For a function's errors, throttles and timeouts. A failover spoils one or two minutes, and must not page. */
+/** For a function's errors and throttles. A failover spoils one or two minutes, and must not page. */
 export function failuresWindow({ relay, maintain }: MonitoringProps): Window {
   const mayBeSlow = [relay, maintain].some((part) => !hasKnownSchedule(part) || part.every.toSeconds() > 300);
   // Fifteen minutes hold fewer than three runs of a slower schedule, so two bad periods must be enough.

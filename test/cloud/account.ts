@@ -7,7 +7,7 @@ import type { Stage } from './stage.ts';
 import { must, textOf } from './steps.ts';
 
 /** The idle trial. The test of the estimate checks this figure. */
-export const PRICE_OF_A_DAY = '$1.60';
+export const PRICE_OF_A_DAY = '$1.80';
 const BOOTSTRAP_VERSION = '/cdk-bootstrap/hnb659fds/version';
 /** The CDK gets one fixed set of credentials (see `Programs`). Other callers outlast it in the CDK's roles. */
 const ROOT_WARNING = `Warning: you are signed in as the root user, who cannot assume the CDK's roles. So one set of your credentials

@@ -23,7 +23,7 @@ export class Deployment {
   /** The settings are those of the ready-made app, without the prefix `relaybox:`. */
   constructor(programs: Programs, settings: Fields) {
     this.#programs = programs;
-    this.#settings = { trial: 'true', tracing: 'false', notify: 'causes', ...settings };
+    this.#settings = { trial: 'true', ...settings };
   }
 
   async bootstrap(environment: string): Promise<Finished> {

@@ -8,7 +8,7 @@ import { ALARM } from './scenario/messages.ts';
 import { DATABASE } from './scenario/outages.ts';
 
 test('the trial has each resource that only the steps on AWS look for', () => {
-  const template = Template.fromStack(theApp({ 'relaybox:trial': true, 'relaybox:notify': 'causes' }));
+  const template = Template.fromStack(theApp({ 'relaybox:trial': true }));
   for (const { type, name } of [ALARM, DATABASE])
     expect(Object.keys(template.findResources(type)).filter((id) => id.includes(name))).toHaveLength(1);
 });
@@ -21,7 +21,7 @@ test('on AWS, the relay of the trial with a filtered subscription can reach SNS'
 });
 
 test('the pager gets the notifications of the causes and of their fallbacks', () => {
-  const stack = theApp({ 'relaybox:trial': true, 'relaybox:notify': 'causes' });
+  const stack = theApp({ 'relaybox:trial': true });
   addPager(stack);
   const template = Template.fromStack(stack);
   const [subscription] = Object.values(template.findResources('AWS::SNS::Subscription'));

@@ -8,7 +8,6 @@ import { hostedDatabase, onPausingCluster } from '../support/infra/kinds.ts';
 import { theApp } from '../support/infra/the-app.ts';
 
 const example = { 'relaybox:example': true };
-const causes = { 'relaybox:notify': 'causes' };
 
 function withOwnTables(): Stack {
   const stack = theApp({ 'relaybox:trial': true, 'relaybox:fixedSubnets': true });
@@ -22,10 +21,9 @@ test.each<[string, () => Stack, RegExp?]>([
   ['addMigration', withOwnTables],
   ['hosted', () => theApp({ ...hostedDatabase, ...example })],
   ['hosted and sleeping', () => theApp({ ...hostedDatabase, ...example, 'relaybox:sleep': true })],
-  ['notifying', () => theApp({ ...hostedDatabase, ...example, ...causes })],
   [
-    'fully notifying',
-    () => theApp({ ...hostedDatabase, ...example, ...causes, 'relaybox:monitoring': 'full' }),
+    'fully monitored and traced',
+    () => theApp({ ...hostedDatabase, ...example, 'relaybox:monitoring': 'full', 'relaybox:tracing': true }),
   ],
   // The cluster and the VPC are the user's own.
   ['sleeping Aurora', () => onPausingCluster().stack, /^Orders\/(Cluster|Vpc)\//],
@@ -41,7 +39,7 @@ test.each<[string, () => Stack, RegExp?]>([
 });
 
 test('every Region has the properties that the alarms on causes use', () => {
-  const { Resources } = Template.fromStack(theApp({ ...hostedDatabase, ...causes })).toJSON();
+  const { Resources } = Template.fromStack(theApp(hostedDatabase)).toJSON();
   const alarms = Object.entries<{ Type: string }>(Resources).filter(([, { Type }]) => Type.endsWith('Alarm'));
   // Without the rest of the stack, references have no target.
   const alone = JSON.stringify(Object.fromEntries(alarms), (key, value) =>

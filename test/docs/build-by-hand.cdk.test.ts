@@ -27,13 +27,10 @@ function oneOfEach(): Template {
   });
   relaybox.addHandler('Handler', { messageType: 'order.placed', code });
   relaybox.addConsumer('Consumer', { consumer: 'emails', source: 'payments', code });
-  relaybox.grantProduce(
-    new lambda.Function(relaybox, 'Producer', {
-      code,
-      handler: 'index.handler',
-      runtime: lambda.Runtime.NODEJS_24_X,
-    }),
-  );
+  const runtime = lambda.Runtime.NODEJS_24_X;
+  const producer = new lambda.Function(relaybox, 'Producer', { code, handler: 'index.handler', runtime });
+  relaybox.grantProduce(producer);
+  relaybox.monitoring?.addFunction({ name: 'Producer', function: producer });
   return Template.fromStack(stack);
 }
 
@@ -88,12 +85,12 @@ function byFunctions(namesOf: (fn: (typeof functions)[number]) => string[]): str
 
 /** These have the same value in every deployment with the defaults. */
 const FIXED = /MONITORING|NAMESPACE|SECONDS|PARALLELISM|CONCURRENCY/;
-/** A compact form of `RELAYBOX_INBOX_WAKE_QUEUE_URLS`, which only the construct can write. */
-const CDK_ONLY = 'RELAYBOX_INBOX_WAKE_QUEUES';
+/** Only the construct sets these. The first is a compact form of `RELAYBOX_INBOX_WAKE_QUEUE_URLS`. */
+const CDK_ONLY = ['RELAYBOX_INBOX_WAKE_QUEUES', 'RELAYBOX_LATE_SECONDS', 'RELAYBOX_SERVICE_NAME'];
 const variables = () =>
   byFunctions(({ Environment }) =>
     Object.entries(Environment.Variables)
-      .filter(([name]) => name !== CDK_ONLY)
+      .filter(([name]) => !CDK_ONLY.includes(name))
       .map(([name, value]) => (FIXED.test(name) ? `${name}=${value}` : name)),
   );
 
@@ -102,25 +99,31 @@ const actions = () =>
     (statementsByRole(template).get(Role['Fn::GetAtt'][0]) ?? []).flatMap(({ Action }) => Action),
   );
 
+/** What an alarm compares with its threshold. */
+function measureOf(alarm): string {
+  if (!alarm.Metrics) return `${alarm.Statistic} of \`${alarm.Namespace} ${alarm.MetricName}\``;
+  const [{ Expression }, ...metrics] = alarm.Metrics;
+  const operands = metrics.map(
+    ({ Id, MetricStat: { Metric, Stat } }) =>
+      `\`${Id}\`: ${Stat} of \`${Metric.Namespace} ${Metric.MetricName}\``,
+  );
+  return [quoted(Expression.replace(/service = '.*?'/, "service = '<service>'")), ...operands].join('. ');
+}
+
 function alarms(): string[][] {
-  return all('CloudWatch::Alarm').map((alarm) => {
-    const stats = alarm.Metrics?.flatMap(({ MetricStat }) => MetricStat ?? []) ?? [
-      { Metric: alarm, Stat: alarm.Statistic, Period: alarm.Period },
-    ];
-    const metrics = new Set(
-      stats.map(({ Metric, Stat }) => `${Stat} of \`${Metric.Namespace} ${Metric.MetricName}\``),
-    );
-    const expression = alarm.Metrics?.find(
-      ({ Expression }) => Expression && !Expression.includes('m0'),
-    )?.Expression;
+  const missing = { breaching: ', or no data', ignore: '. Ignore missing data' };
+  const rows = all('CloudWatch::Alarm').map((alarm) => {
+    const period = alarm.Period ?? alarm.Metrics.at(-1).MetricStat?.Period ?? alarm.Metrics[0].Period;
     const below = alarm.ComparisonOperator === 'LessThanThreshold';
+    const [, name, member] = /Monitoring(\D+?)(Ingest|Consumer|Producer|[0-9A-F]{8}$)/.exec(alarm.id);
     return [
-      /Monitoring(\D+?)[0-9A-F]{8}$/.exec(alarm.id)?.[1],
-      [...metrics].join(', ') + (expression ? `, as ${quoted(expression)}` : ''),
-      `${below ? '<' : '≥'} ${alarm.Threshold}${alarm.TreatMissingData === 'breaching' ? ', or no data' : ''}`,
-      `${alarm.DatapointsToAlarm} of ${alarm.EvaluationPeriods} × ${stats[0].Period} s`,
+      /^(QueueAge|NotStored)$/.test(name) ? `${name}, for ${member.toLowerCase()}` : name,
+      measureOf(alarm),
+      `${below ? '<' : '≥'} ${alarm.Threshold}${missing[alarm.TreatMissingData] ?? ''}`,
+      `${alarm.DatapointsToAlarm} of ${alarm.EvaluationPeriods} × ${period} s`,
     ];
   });
+  return [...new Map(rows.map((row) => [row[0], row])).values()];
 }
 
 test('the tables in docs/build-by-hand.md are those of the template', async () => {

@@ -12,10 +12,10 @@ function alarmsWith(code: string) {
   return Template.fromStack(stack).findResources('AWS::CloudWatch::Alarm');
 }
 
-it("the page's Aspect silences MaintainNotRunning, and changes nothing else", () => {
+it("the page's Aspect silences MaintainSilent, and changes nothing else", () => {
   const [code] = /^Aspects\.of\(relaybox.*?(?=^```)/ms.exec(readFileSync('docs/metrics.md', 'utf8'));
   const expected = alarmsWith('');
-  const id = Object.keys(expected).find((each) => each.includes('MaintainNotRunning'));
+  const id = Object.keys(expected).find((each) => each.includes('MaintainSilent'));
   expected[id].Properties.ActionsEnabled = false;
   expect(alarmsWith(code)).toEqual(expected);
 });

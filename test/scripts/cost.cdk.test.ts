@@ -23,7 +23,6 @@ function appWith(context: Record<string, unknown> = {}, add?: (relaybox: Relaybo
 const inbox = { 'relaybox:inboxes': [{ source: 'payments' }] };
 const empty = appWith();
 const traced = appWith({ 'relaybox:tracing': true });
-const untraced = appWith({ 'relaybox:tracing': false });
 const small = appWith(inbox, addSmallSystem);
 // Ten handlers need more connections than the smallest instance has. Keep it anyway, so the totals compare.
 const ten = appWith(
@@ -51,7 +50,6 @@ function addRule({ node }: Relaybox): void {
 }
 
 const full = appWith({ ...inbox, 'relaybox:monitoring': 'full' }, addSmallSystem);
-const causes = { 'relaybox:notify': 'causes' };
 const furtherHandler =
   (totalOf(idle(ten, { messageTypes: 10 })) -
     totalOf(idle(appWith(inbox, addHandler), { messageTypes: 1 }))) /
@@ -69,13 +67,6 @@ function systems() {
     ['small system', small, 2],
     ['ten handlers', ten, 10],
     ['small system, `full`', full, 2],
-    ["empty app, `notify: 'causes'`", appWith(causes), 0],
-    ["small system, `notify: 'causes'`", appWith({ ...inbox, ...causes }, addSmallSystem), 2],
-    [
-      'small system, both',
-      appWith({ ...inbox, ...causes, 'relaybox:monitoring': 'full' }, addSmallSystem),
-      2,
-    ],
   ] as const;
   return all.map(([name, resources, messageTypes]) => {
     const parts = idle(resources, { messageTypes });
@@ -105,25 +96,16 @@ function changes() {
     setting('endpointZones', 2, 'endpoints are billed per Availability Zone'),
     setting('multiAz', false, 'no standby, so a zone outage takes the database down'),
     setting('sweepMinutes', 15, 'a lost wake delays a message by up to 15 minutes'),
-    ['`tracing: true`', 'each sweep is traced', signed(totalOf(idle(traced)) - totalOf(idle(untraced)))],
+    ['`tracing: true`', 'each sweep is traced', signed(totalOf(idle(traced)) - totalOf(idle(empty)))],
     setting('logins', 'iam', 'IAM logins need no secrets'),
-    ['the first inbox', 'a login, queue polling, a sweep and three alarm metrics', more(appWith(inbox))],
-    ['the first consumer', 'a login, queue polling and three alarm metrics', more(appWith({}, addConsumer))],
-    [
-      'the first handler',
-      'a login, queue polling, a sweep and one alarm metric',
-      more(appWith({}, addHandler), 1),
-    ],
+    ['the first inbox', 'a login, queue polling, a sweep and three alarms', more(appWith(inbox))],
+    ['the first consumer', 'a login, queue polling and two alarms', more(appWith({}, addConsumer))],
+    ['the first handler', 'a login, queue polling and a sweep', more(appWith({}, addHandler), 1)],
     ['each further handler', 'the same without the login', signed(furtherHandler)],
     [
       'each rule or topic',
       'its alarm `Undelivered`. A topic pays the same again for `DroppedByFilter`',
       more(appWith({}, addRule)),
-    ],
-    [
-      "the first inbox, with `notify: 'causes'`",
-      'each queue has alarms of its own, over several metrics',
-      signed(totalOf(idle(appWith({ ...causes, ...inbox }))) - totalOf(idle(appWith(causes)))),
     ],
   ];
 }
@@ -176,19 +158,19 @@ test("the tables in the benchmark's README are those of the counts and the estim
     '| part | calculation | $ a month': rowsOf(costTable(idle(empty))),
     '| Broker |': brokers(),
     '| part | calculation | $ a million': rowsOf(
-      costTable(messagesCost({ route: 'inboxHandler', rate: 1, tracing: true })),
+      costTable(messagesCost({ route: 'inboxHandler', rate: 1, tracing: false })),
     ),
   });
 });
 
-test('the small system has at most thirteen alarms, and a further handler costs at most $1.50', () => {
-  expect(alarmsIn(small)).toBeLessThanOrEqual(13);
+test('the small system has at most 24 alarms, and a further handler costs at most $1.50', () => {
+  expect(alarmsIn(small)).toBeLessThanOrEqual(24);
   expect(furtherHandler).toBeLessThanOrEqual(1.5);
 });
 
-test('the metrics and alarms of the default level cost at most $5.80 a month', () => {
+test('the metrics and alarms of the default level cost at most $6.50 a month', () => {
   const watching = idle(empty).filter(({ name }) => name === 'Metrics' || name === 'Alarms');
-  expect(Math.round(totalOf(watching) * 100)).toBeLessThanOrEqual(580);
+  expect(Math.round(totalOf(watching) * 100)).toBeLessThanOrEqual(650);
 });
 
 test('a trial costs what infra/README.md says', () => {
@@ -201,7 +183,7 @@ describe('the estimate', () => {
   test('sweeps cost traces only if their functions are traced', () => {
     const tracesOf = (resources: Resources) => idle(resources).find(({ name }) => name === 'Sweeps: traces');
     expect(tracesOf(traced)?.dollars).toBeCloseTo(0.438);
-    expect(tracesOf(untraced)).toBeUndefined();
+    expect(tracesOf(empty)).toBeUndefined();
   });
 
   test('an unknown price shows as a question mark', () => {
@@ -238,11 +220,9 @@ test('an alarm over all lanes counts each lane with that metric, and at least on
   const of = (metric: string, destinations: number, messageTypes: number) =>
     idle({ alarm: query(metric) }, { destinations, messageTypes }).find(({ name }) => name === 'Alarms')
       ?.dollars;
-  expect(of('FailedMessages', 2, 3)).toBeCloseTo(0.5);
-  expect(of('UnknownDestinations', 2, 3)).toBeCloseTo(0.2);
-  expect(of('UnhandledTypes', 2, 3)).toBeCloseTo(0.3);
+  expect(of('LostLeases', 2, 3)).toBeCloseTo(0.5);
   // An idle system never writes this metric.
-  expect(of('Retried', 2, 3)).toBeCloseTo(0.1);
+  expect(of('DuplicatesThatDiffer', 2, 3)).toBeCloseTo(0.1);
 });
 
 function signed(dollars: number): string {

@@ -1,5 +1,5 @@
 /**
- * What maintain tells the alarms of `notify: 'causes'`. It writes each notice as the dimensions of a metric, and CloudWatch
+ * What maintain tells the alarms. It writes each notice as the dimensions of a metric, and CloudWatch
  * notifies once for each set of dimensions. CloudWatch also keeps them for 15 months. So a notice holds only our own words,
  * the names of known lanes, and what `error-name.ts` lets through.
  */
@@ -43,7 +43,7 @@ export interface Gauge {
 }
 
 /** The values of `DatabaseOutage`. Alarms on queues and producers read it, and leave an outage to `DatabaseCause`. */
-export const outageLevels = { thisCycle: 1, lasting: 2 } as const;
+export const outageLevels = { none: 0, thisCycle: 1, lasting: 2 } as const;
 
 /** How maintain runs. */
 export interface Schedule {

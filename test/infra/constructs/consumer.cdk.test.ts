@@ -84,10 +84,10 @@ describe('a queue consumer', () => {
     template.hasResourceProperties('AWS::SQS::Queue', { VisibilityTimeout: 120 });
   });
 
-  test('has alarms on its function, queue age and dead-letter queue', () => {
+  test('has alarms on its queue and its dead-letter queue', () => {
     const { template, idOf, consumer } = consuming({ code: inline }, { monitoring: {} });
     const alarms = JSON.stringify(template.findResources('AWS::CloudWatch::Alarm'));
-    for (const id of [consumer.function, consumer.queue, consumer.deadLetterQueue as sqs.Queue].map(idOf)) {
+    for (const id of [consumer.queue, consumer.deadLetterQueue as sqs.Queue].map(idOf)) {
       expect(alarms).toContain(id);
     }
     expect(alarms).toContain('Watches: Consumer Emails.');

@@ -8,41 +8,38 @@ import { inline as code } from '../../support/infra/inline.ts';
 const idOf = (fn: lambda.Function) => fn.stack.getLogicalId(fn.node.defaultChild as lambda.CfnFunction);
 const resourceOf = (fn: lambda.Function) => Template.fromStack(fn.stack).toJSON().Resources[idOf(fn)];
 
-test.each(['alarms', 'causes'] as const)(
-  "a producer has a handler's settings, its own login, and an alarm with notify: %s",
-  (notify) => {
-    const parts = part();
-    const { stack } = parts;
-    const relaybox = relayboxIn(parts, {
-      logins: {},
-      logRetention: 7,
-      logEncryptionKey: new kms.Key(stack, 'Key'),
-      alarmTopic: new sns.Topic(stack, 'Alarms'),
-      monitoring: { notify },
-    });
-    const fn = relaybox.addProducer('Api', { code, expectedConcurrency: 10 });
-    const handler = relaybox.addHandler('Invoice', { messageType: 'order.placed', code });
+test("a producer has a handler's settings, its own login, and an alarm", () => {
+  const parts = part();
+  const { stack } = parts;
+  const relaybox = relayboxIn(parts, {
+    logins: {},
+    logRetention: 7,
+    logEncryptionKey: new kms.Key(stack, 'Key'),
+    alarmTopic: new sns.Topic(stack, 'Alarms'),
+    monitoring: {},
+  });
+  const fn = relaybox.addProducer('Api', { code, expectedConcurrency: 10 });
+  const handler = relaybox.addHandler('Invoice', { messageType: 'order.placed', code });
 
-    const { Properties, DependsOn } = resourceOf(fn);
-    const { Runtime, Architectures, VpcConfig, TracingConfig } = resourceOf(handler.function).Properties;
-    expect(Properties).toMatchObject({
-      Runtime,
-      Architectures,
-      VpcConfig,
-      TracingConfig,
-      MemorySize: 512,
-      Timeout: 25,
-    });
-    expect(Properties.ReservedConcurrentExecutions).toBeUndefined();
-    expect(Properties.Environment.Variables).toEqual(stack.resolve(relaybox.environmentOfProducers));
-    expect(DependsOn).toContainEqual(expect.stringContaining('MigrationTrigger'));
-    const template = Template.fromStack(stack);
-    const logs = template.toJSON().Resources[Properties.LoggingConfig.LogGroup.Ref];
-    expect(logs.Properties).toMatchObject({ RetentionInDays: 7, KmsKeyId: expect.anything() });
-    expect(JSON.stringify(template.findResources('AWS::CloudWatch::Alarm'))).toContain(idOf(fn));
-    expect(synthProblems(parts)).toBe('');
-  },
-);
+  const { Properties, DependsOn } = resourceOf(fn);
+  const { Runtime, Architectures, VpcConfig, TracingConfig } = resourceOf(handler.function).Properties;
+  expect(Properties).toMatchObject({
+    Runtime,
+    Architectures,
+    VpcConfig,
+    TracingConfig,
+    MemorySize: 512,
+    Timeout: 25,
+  });
+  expect(Properties.ReservedConcurrentExecutions).toBeUndefined();
+  expect(Properties.Environment.Variables).toEqual(stack.resolve(relaybox.environmentOfProducers));
+  expect(DependsOn).toContainEqual(expect.stringContaining('MigrationTrigger'));
+  const template = Template.fromStack(stack);
+  const logs = template.toJSON().Resources[Properties.LoggingConfig.LogGroup.Ref];
+  expect(logs.Properties).toMatchObject({ RetentionInDays: 7, KmsKeyId: expect.anything() });
+  expect(JSON.stringify(template.findResources('AWS::CloudWatch::Alarm'))).toContain(idOf(fn));
+  expect(synthProblems(parts)).toBe('');
+});
 
 test('a producer has time for a sleeping database, unless its props say otherwise', () => {
   const relaybox = relayboxIn(part(), { sleep: true, inboxes: [] });

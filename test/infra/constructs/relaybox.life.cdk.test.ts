@@ -203,14 +203,10 @@ describe('sleep', () => {
   test('no alarm takes the silence between two sweeps, or before the first, for a fault', () => {
     const full = Template.fromStack(onPausingCluster({ monitoring: 'full' }).stack);
     const heartbeats = propertiesOf(full, 'CloudWatch::Alarm').filter(
-      ({ TreatMissingData }) => TreatMissingData !== 'notBreaching',
+      ({ TreatMissingData }) => TreatMissingData === 'breaching',
     );
-    expect(heartbeats).toHaveLength(2);
-    for (const { Metrics, DatapointsToAlarm } of heartbeats) {
-      expect(DatapointsToAlarm).toBe(3);
-      expect(Metrics.slice(1).map(({ MetricStat }) => MetricStat.Period)).toEqual([3600, 3600, 3600]);
-      expect(JSON.stringify(Metrics)).toContain('RelayboxMigrationFunction');
-    }
+    const WarmUpConfiguration = { WarmUpPeriodDurationInMinutes: 190 };
+    expect(heartbeats).toMatchObject([{ Period: 3600, DatapointsToAlarm: 3, WarmUpConfiguration }]);
   });
 
   test('warns of each function that would time out during a resume', () => {

@@ -239,7 +239,7 @@ test.each(['essential', 'full'] as const)(
 
     const template = Template.fromStack(functions);
     template.resourceCountIs('AWS::Scheduler::Schedule', 2);
-    expect(JSON.stringify(template.findResources('AWS::CloudWatch::Alarm'))).toContain('Handler H');
+    expect(JSON.stringify(template.findResources('AWS::CloudWatch::Alarm'))).toContain('NotStoredIngest');
     expect(policyOf(template, 'Handler')).toContain('kms:Decrypt');
     expect(relaybox.node.metadata.filter(({ type }) => type === 'aws:cdk:warning')).toEqual([]);
   },

@@ -20,17 +20,16 @@ describe('a hand-built Monitoring', () => {
       oldestDueAge: Duration.minutes(5),
       relay: { ...relay, every },
     }));
-    const alarms = alarmsOf(stack);
-    expect(alarms).toHaveProperty('FunctionErrors');
-    expect(alarms).not.toHaveProperty('RelayNotRunning');
+    expect(alarmsOf(stack)).toHaveProperty('FunctionErrorsProducer');
   });
 
   it("keeps a description within CloudWatch's limit, with its whole link to the runbook", () => {
     const runbookUrl = 'https://wiki.example.com/'.padEnd(180, 'x');
     const { stack, monitoring, queue } = monitored(() => ({ level: 'essential', runbookUrl }));
-    for (let index = 0; index < 9; index++)
-      monitoring.addDeadLetterQueue({ name: `Ingest${index}`.padEnd(45, 'x'), queue: queue(`Dead${index}`) });
-    const text = textOf(alarmsOf(stack)['DeadLetters']?.AlarmDescription).replace('{Ref}', 'f'.repeat(64));
+    const name = 'Ingest'.padEnd(200, 'x');
+    monitoring.addDeadLetterQueue({ name, queue: queue('Long') });
+    const alarm = Object.values(alarmsOf(stack)).at(-1);
+    const text = textOf(alarm?.AlarmDescription).replace('{Ref}', 'f'.repeat(64));
     expect(text.length).toBeLessThanOrEqual(1024);
     expect(text).toContain(`${runbookUrl}#deadletters`);
   });

@@ -28,13 +28,11 @@ const watched = (metric: string): string =>
 
 describe('a Relaybox', () => {
   it.each(functions.filter(([id]) => !id.startsWith('RelayboxMigration')))('watches %s', (id) => {
-    for (const metric of ['Errors', 'Throttles', 'Duration', 'RecursiveInvocationsDropped']) {
-      expect(watched(metric)).toContain(`{"Ref":"${id}"}`);
-    }
+    expect(watched('RecursiveInvocationsDropped')).toContain(`{"Ref":"${id}"}`);
   });
 
   it('does not watch the migration, which fails the deployment', () => {
-    expect(watched('Errors')).not.toContain('RelayboxMigration');
+    expect(watched('RecursiveInvocationsDropped')).not.toContain('RelayboxMigration');
   });
 
   it("watches each inbox's dead-letter queue, new or existing", () => {
@@ -50,7 +48,7 @@ describe('a Relaybox', () => {
       expect(POWERTOOLS_METRICS_NAMESPACE).toBe('Relaybox');
     }
     const queries = alarms.filter(({ Metrics = [] }) => Metrics[0]?.Expression?.startsWith('SELECT'));
-    expect(queries).toHaveLength(12);
+    expect(queries).toHaveLength(5);
     for (const { Metrics } of queries) {
       expect(Metrics[0].Expression).toContain(`service = '${relaybox.serviceName}'`);
     }

@@ -91,7 +91,7 @@ describe("a rule's alarm reads exactly the series that EventBridge writes", () =
   });
 });
 
-it.each([{}, { level: 'full' }, { notify: 'causes' }] as const)(
+it.each([{}, { level: 'full' }, { expressions: false }] as const)(
   'with %j, a broken route pages once, stays red for an hour, and gives the way back',
   (monitoring) => {
     const { stack, queue } = service((stack) => ({ ...toTopics(new sns.Topic(stack, 'Out')), monitoring }));

@@ -6,16 +6,12 @@ import { theApp } from '../../support/infra/the-app.ts';
 
 const inboxes = [{ source: 'payments' }];
 
-test('the ready app holds forty types in forty functions, and watches each', () => {
+test('the ready app holds forty types in forty functions', () => {
   const stack = theApp({ 'relaybox:inboxes': inboxes, 'relaybox:instanceType': 'm7g.xlarge' });
   addHandlers(stack.relaybox, 40);
   const template = Template.fromStack(stack);
   expect(Object.keys(template.toJSON()['Resources']).length).toBeLessThanOrEqual(500);
   expect(JSON.stringify(template.toJSON(), undefined, 1).length).toBeLessThan(1_000_000);
-  const watched = Object.entries(template.findResources('AWS::CloudWatch::Alarm'))
-    .filter(([id]) => id.includes('FunctionErrors'))
-    .map(([, alarm]) => alarm['Properties'].Metrics.length - 1);
-  expect(watched).toEqual([10, 10, 10, 10, 3]);
 });
 
 test('two hundred types fit in five functions', () => {

@@ -14,7 +14,7 @@ beforeEach(() => db.clear());
 const { ask, row } = operatingOn(db);
 const DAY = 86_400;
 
-/** The figure that the alarm `OldestDueAge` reads. */
+/** The metric `OldestDueAgeSeconds`. */
 async function reportedAge(): Promise<number> {
   const ages: number[] = [];
   const { failed } = await maintain(db.maintenance, {

@@ -64,8 +64,9 @@ export function monitored(change: (parts: MonitoringProps) => Partial<Monitoring
     function: fn('Ingest'),
     queue: queue('Incoming'),
     deadLetterQueue: queue('Dead'),
+    inboxFacts: {},
   });
-  monitoring.addFunction({ name: 'Handler', function: fn('Handler', 30) });
+  monitoring.addFunction({ name: 'Producer', function: fn('Producer', 30) });
   return { stack, monitoring, fn, queue };
 }
 

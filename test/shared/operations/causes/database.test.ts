@@ -13,9 +13,7 @@ function play(cycles: string) {
       .map((gauges) => gauges.flatMap(({ notice, value }) => (notice && value ? letterOf(notice.text) : [])))
       .map((letters) => letters.join('') || '.')
       .join(' '),
-    outage: all
-      .map((gauges) => gauges.find(({ metric }) => metric === 'DatabaseOutage')?.value ?? '.')
-      .join(''),
+    outage: all.map((gauges) => gauges.find(({ metric }) => metric === 'DatabaseOutage')?.value).join(''),
   };
 }
 
@@ -32,6 +30,6 @@ it('a notified explanation stays on beside the next, so that it sends no OK duri
 });
 
 it('a failover hides only its own minutes from other alarms, and an outage also its aftermath', () => {
-  expect(play('.DD...').outage).toBe('.11...');
-  expect(play(`DDD${'.'.repeat(12)}`).outage).toBe(`112${'2'.repeat(10)}..`);
+  expect(play('.DD...').outage).toBe('011000');
+  expect(play(`DDD${'.'.repeat(12)}`).outage).toBe(`112${'2'.repeat(10)}00`);
 });

@@ -47,12 +47,15 @@ it('a healthy database sends only the heartbeat', async () => {
   ]);
 });
 
-it('without the option, maintain writes no cause and stores nothing for it', async () => {
+it('a healthy cycle writes each metric that an alarm computes with', async () => {
+  await pager.cycles();
+  expect([pager.plain('DatabaseOutage'), pager.plain('NotStored')]).toEqual([0, 0]);
+});
+
+it('a maintain function that the construct has not configured reports its causes too', async () => {
   await fail(new TypeError('no'));
-  const plain = new Pager(db.url, { RELAYBOX_LATE_SECONDS: undefined });
-  await plain.cycles(2);
-  expect(plain.blobs).not.toEqual([]);
-  expect(JSON.stringify([plain.blobs, await db.rows('lanes')])).not.toMatch(/cause/i);
+  const byHand = new Pager(db.url, { RELAYBOX_LATE_SECONDS: undefined });
+  expect(await byHand.cycles(2)).toMatchObject([{ alarm: 'FailureCause' }]);
 });
 
 it('a bad deployment notifies once, with a command that lists its messages, and ends when they are gone', async () => {

@@ -90,7 +90,7 @@ export function maintenanceCycle(options: { readonly failedDays?: number } = {})
   };
 }
 
-/** A cycle with `notify: 'causes'`, which must report so many causes. */
+/** A cycle that must report so many causes. */
 export function cycleWithCauses(causes: number): Job {
   return async ({ maintenance }) => {
     const telemetry = recorder();
