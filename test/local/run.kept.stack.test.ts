@@ -83,7 +83,7 @@ function synth(folder: string, otherUrl: string): void {
   app.synth();
 }
 
-test('with --url, it names what could do harm, and each command that it prints works', async () => {
+test('with --url, it refuses or names what could do harm, and each command that it prints works', async () => {
   const folder = scratchFolder();
   const other = await createEmptyDatabase();
   onTestFinished(other.drop);
@@ -95,11 +95,17 @@ test('with --url, it names what could do harm, and each command that it prints w
   const args = ['--app', 'cdk.out', '--port', '0', '--no-watch', '--url', await ownDatabase()];
   const env = { ...loopback, AWS_ENDPOINT_URL_DYNAMODB: 'http://127.0.0.1:1' };
 
+  const refused = local(args, folder, CLI, env);
+  expect(await refused.ended).toBe(1);
+  expect(refused.output.text).toMatch(/another database.*Poller: SHOP_DB.*--other-databases/s);
+  expect(refused.output.text).not.toMatch(/polled|other-secret/);
+
+  args.push('--other-databases');
   const first = local(args, folder, CLI, env);
   await first.says(/The databases stay, but the queues do not/);
   const banner = first.output.text;
   expect(banner).toMatch(/\[Warning at \/Dev\/records\/Relaybox\].*WARNING order/s);
-  expect(banner).toMatch(/another database.*Poller: SHOP_DB.*polled own client http:\/\/127.0.0.1:1\n/s);
+  expect(banner).toMatch(/polled own client http:\/\/127.0.0.1:1\n.*another database.*Poller: SHOP_DB/s);
   expect(banner).not.toMatch(/other-secret|ecret%26/);
 
   const [curl = ''] = banner.match(/curl .*/) ?? [];

@@ -3,7 +3,7 @@ import { appOf, laptop } from '../support/laptop.ts';
 import { local } from '../support/local.ts';
 import { projectFolder } from '../support/project-folder.ts';
 
-test('--secrets supplies variables and the SDK, warns of another database, and prints no value', async () => {
+test('--secrets supplies variables and the SDK, and prints no value', async () => {
   const url = 'postgres://app:hush@127.0.0.1:1/app';
   const files = {
     'secrets.json': JSON.stringify({ 'shop/pay-key': 'hush-named', Unnamed: 'hush-unnamed', '/db': url }),
@@ -25,11 +25,10 @@ test('--secrets supplies variables and the SDK, warns of another database, and p
         AWS_ENDPOINT_URL_SECRETS_MANAGER: 'http://127.0.0.1:1',
       })`),
   };
-  const app = await laptop(files, '--secrets', 'secrets.json');
+  const app = await laptop(files, '--secrets', 'secrets.json', '--other-databases');
   expect(await app.invoke('Api')).toEqual(['hush-named', url, 'hush-named', 'hush-unnamed']);
   await app.says(/Read \*\*\*/);
   await app.says(/Api: FORGOTTEN needs "shop\/mail"/);
-  await app.says(/another database.*\n +Api: DATABASE_URL/);
   await app.stop();
   expect(app.output.text).not.toContain('hush');
 });

@@ -28,6 +28,8 @@ test.each([
   ['RELAYBOX_DATABASE_URL', 'postgres://live.invalid/app'],
   ['DB_HOST', 'Cluster'],
   ['DB_HOST', ''],
+  ['DB_HOST', '{{resolve:secretsmanager:db:SecretString:host::}}'],
+  ['DATABASE_URL', 'postgres://app@{{resolve:ssm:/db/host}}:5432/app'],
   ['API_HOST', 'api.invalid'],
   ['API', 'https://api.invalid/database'],
 ])('%s=%s leads to no other database', (variable, value) => {
