@@ -17,6 +17,7 @@ export const appOf = (body: string) => `import fs from 'node:fs';
   const service = (props) => new Relaybox(stack, 'Relaybox', { ...props, source: 'shop', tables: { schema: 'relaybox' }, monitoring: false,
     database: Database.fromSecret(new cdk.aws_secretsmanager.Secret(stack, 'Login'), { hostname: 'db.test', databaseName: 'app' }) });
   ${body};
+  if (fs.existsSync('hold')) for (const each of app.node.findAll()) if (each instanceof lambda.CfnFunction) each.stack.resolve(each.code);
   while (fs.existsSync('hold')) { fs.writeFileSync('held', ''); await new Promise((go) => setTimeout(go, 50)); }
   fs.rmSync('held', { force: true });`;
 
