@@ -96,7 +96,7 @@ test('with --url, it refuses or names what could do harm, and each command that 
   const env = { ...loopback, AWS_ENDPOINT_URL_DYNAMODB: 'http://127.0.0.1:1' };
 
   const refused = local(args, folder, CLI, env);
-  expect(await refused.ended).toBe(1);
+  expect(await refused.ended).toBe(2);
   expect(refused.output.text).toMatch(/another database.*Poller: SHOP_DB.*--other-databases/s);
   expect(refused.output.text).not.toMatch(/polled|other-secret/);
 
