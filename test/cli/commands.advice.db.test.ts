@@ -1,6 +1,8 @@
 /** Each test takes a remedy from the printed text, follows it, and checks the data. */
+import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Rejected } from '../../shared/core/errors.ts';
+import { KEPT_ATTEMPTS } from '../../shared/inbox/store/settle.ts';
 import { inboxHandlerFor } from '../../shared/lambda/functions/inbox-handler.ts';
 import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../shared/lambda/settings/environment.ts';
@@ -81,8 +83,48 @@ async function shownWith(text: string, list = 'failed --type order.placed'): Pro
 
 describe('a requeue after onFailed', () => {
   const requeue = 'requeue --all --type order.placed';
+  const anyway = `${requeue} --after-on-failed`;
 
-  it('warns before an order is both refunded and fulfilled, and show tells the orders apart', async () => {
+  it('is refused in a script, with a new payload too, and takes the other orders', async () => {
+    await receive('a', 'b');
+    await work({ refunds: () => true });
+    await receive('c');
+    await work({});
+    const { code, stdout } = await run(`${requeue} --yes`);
+    expect([code, stdout]).toEqual([1, expect.stringMatching(/^1 requeued, 2 refused.*--after-on-failed/s)]);
+    const [{ id } = { id: '' }] = await db.rows('inbox', { external_message_id: 'a' });
+    const edit = await ask({ command: 'requeue', ids: [id], payload: '{}', by: 'ada', reason: 'typo' });
+    expect(edit.changed).toEqual([]);
+    await work({ fulfils: true });
+    expect(await effects()).toEqual(['fulfilled c', 'refunded a', 'refunded b']);
+  });
+
+  it('is refused by the statement itself, for a hook that has run since the read', async () => {
+    await receive('a');
+    await work({ refunds: () => true });
+    const id = String((await db.rows('inbox'))[0]?.id);
+    const change = { id, copyId: randomUUID(), payload: '{}', note: '' };
+    expect(await db.operations.inbox.requeue([id], false)).toEqual([]);
+    expect(await db.operations.inbox.replace(change, false)).toEqual([]);
+    expect(await db.rows('inbox')).toMatchObject([{ state: 3 }]);
+  });
+
+  it('remembers the hook for longer than the history of attempts, and through a replay', async () => {
+    await receive('a');
+    await work({ refunds: () => true });
+    for (let failures = 0; failures <= KEPT_ATTEMPTS; failures++) {
+      await run(`${anyway} --yes`);
+      await work({});
+    }
+    expect(await shownWith('onFailed has run')).toHaveLength(1);
+    await run(`${anyway} --yes`);
+    await work({ fulfils: true });
+    await run(`replay ${(await db.rows('inbox'))[0]?.id} --reason tax --yes`);
+    await work({});
+    expect(await shownWith('onFailed has run')).toHaveLength(1);
+  });
+
+  it('asks before an order is both refunded and fulfilled, and show tells the orders apart', async () => {
     await receive('a', 'b', 'c');
     await work({ refunds: () => true });
     await receive('d');
@@ -90,8 +132,8 @@ describe('a requeue after onFailed', () => {
     expect(await adviceOn(/4 Failed messages/)).toContain('then requeue');
 
     const warning = 'onFailed has already run for 3 messages';
-    expect((await run(`${requeue} --dry-run`)).stdout).toContain(warning);
-    const person = atTerminal([...requeue.split(' '), '--url', db.url]);
+    expect((await run(`${anyway} --dry-run`)).stdout).toContain(warning);
+    const person = atTerminal([...anyway.split(' '), '--url', db.url]);
     expect(await person.question()).toContain(warning);
     await person.type('no\r');
 
@@ -104,7 +146,7 @@ describe('a requeue after onFailed', () => {
   it('spares an order whose hook runs only while the question waits', async () => {
     await receive('a', 'b');
     await work({});
-    const person = atTerminal([...requeue.split(' '), '--url', db.url]);
+    const person = atTerminal([...anyway.split(' '), '--url', db.url]);
     expect(await person.question()).toBe('Really requeue 2 messages?');
     const [{ id } = { id: '' }] = await db.rows('inbox', { external_message_id: 'a' });
     await ask({ command: 'requeue', ids: [id] });
@@ -118,7 +160,7 @@ describe('a requeue after onFailed', () => {
   it('requeues the orders whose hook the question has named', async () => {
     await receive('a');
     await work({ refunds: () => true });
-    const person = atTerminal([...requeue.split(' '), '--url', db.url]);
+    const person = atTerminal([...anyway.split(' '), '--url', db.url]);
     await person.question();
     expect((await person.yes()).stdout).toBe('1 requeued\n');
   });
@@ -141,7 +183,7 @@ describe('a requeue after onFailed', () => {
   ])('remembers rightly a hook that %s', async (_, releases, hasRun) => {
     await receive('a');
     for (const release of releases) {
-      await run(`${requeue} --yes`);
+      await run(`${anyway} --yes`);
       await work(release);
     }
     expect(await effects()).toEqual(hasRun ? ['refunded a'] : []);
@@ -197,12 +239,15 @@ describe('a requeue after onFailed', () => {
     const [shown] = (await ask({ command: 'show', id })).messages;
     expect(shown?.attempts.map(Object.keys)).toEqual([['attempt', 'at', 'reason', 'stack']]);
     const answer = { command: 'requeue', changed: [{ id, box: 'inbox' }], refused: [], next: null };
-    expect((await run(`${requeue} --json --dry-run`)).json()).toEqual({
+    expect((await run(`${anyway} --json --dry-run`)).json()).toEqual({
       ...answer,
       dryRun: true,
       empty: false,
     });
-    expect(await ask({ command: 'requeue', ids: [id] })).toEqual({ ...answer, dryRun: false });
+    expect(await ask({ command: 'requeue', ids: [id], afterOnFailed: true })).toEqual({
+      ...answer,
+      dryRun: false,
+    });
   });
 });
 

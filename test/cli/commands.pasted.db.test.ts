@@ -1,6 +1,8 @@
 /** Pastes each kind of command that we print into a shell, where it runs against the database. */
+
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { whoAmI } from '../../cli/options.ts';
 import { makeProgram } from '../../cli/program.ts';
 import { catalog } from '../../infra/monitoring/catalog.ts';
 import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
@@ -74,7 +76,7 @@ describe.for([
   it('the command that resumes a lane', async () => {
     const lane = { messageType: AWKWARD, consumer: '--help' };
     await db.inbox.ingest([inboxRow({ ...lane, externalMessageId: 'job' })]);
-    await ask({ command: 'pause', ...lane, by: 'Ada', reason: 'a test' });
+    await ask({ command: 'pause', ...lane, by: whoAmI(), reason: 'a test' });
     expect(paste(offered('resume', await outputOf('trace', 'job')))).toContain('was resumed');
   });
 

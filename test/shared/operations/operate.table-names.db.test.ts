@@ -33,7 +33,7 @@ it('every command works with tables of odd names, in a database of an odd time z
     { command: 'requeue', ids: [id] },
     { command: 'discard', ids: [id], by: 'x', reason: 'y' },
     { command: 'pause', ...lane, by: 'x', reason: 'y' },
-    { command: 'resume', ...lane },
+    { command: 'resume', ...lane, by: 'x' },
     { command: 'pause', messageType: 'm', by: 'x', reason: 'y' },
     { command: 'purge', from: 'inbox' },
     { command: 'health' },

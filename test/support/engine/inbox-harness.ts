@@ -40,13 +40,17 @@ export function inboxHarnessOn(db: EngineDatabase): () => Promise<FullInboxHarne
         });
       },
       async requeue(identity) {
-        await operate(db.operations, { command: 'requeue', ids: [(await inspect(db, identity))?.rowId] });
+        await operate(db.operations, {
+          command: 'requeue',
+          ids: [(await inspect(db, identity))?.rowId],
+          afterOnFailed: true,
+        });
       },
       async pause(consumer, messageType) {
         await operate(db.operations, { command: 'pause', force: true, consumer, messageType, ...person });
       },
       async resume(consumer, messageType) {
-        await operate(db.operations, { command: 'resume', consumer, messageType });
+        await operate(db.operations, { command: 'resume', consumer, messageType, by: person.by });
       },
       async close() {
         await Promise.all(open.map((transaction) => transaction.destroy()));

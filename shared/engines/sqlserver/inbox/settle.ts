@@ -88,6 +88,7 @@ WHERE i.[Id] = CONVERT(UNIQUEIDENTIFIER, @p1) AND ${fence(token)}`;
 
 /**
  * The history of row `i` with `entry` in front, stamped with the database's time. CONCAT drops the missing entries.
+ * Each entry takes over the mark of `onFailed`, which would otherwise leave the history with the oldest one.
  * @param replaced how many of the newest entries it replaces
  */
 export function withAttempt(entry: string, replaced = 0): string {
@@ -95,7 +96,8 @@ export function withAttempt(entry: string, replaced = 0): string {
     { length: KEPT_ATTEMPTS - 1 },
     (_, n) => `N',' + JSON_QUERY(i.[Attempts], '$[${replaced + n}]')`,
   );
-  return `CONCAT(N'[', JSON_MODIFY(${entry}, '$.at', ${iso(now)}),
+  const marked = `JSON_MODIFY(${entry}, '$.onFailed', CASE WHEN ${compensated('i')} THEN CONVERT(BIT, 1) END)`;
+  return `CONCAT(N'[', JSON_MODIFY(${marked}, '$.at', ${iso(now)}),
     CASE WHEN ISJSON(i.[Attempts]) = 1 THEN CONCAT(${earlier.join(', ')}) END, N']')`;
 }
 

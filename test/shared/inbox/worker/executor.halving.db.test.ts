@@ -80,7 +80,7 @@ test('a message that has failed before stays out of batches after a Throttled', 
   await batchesOf(throwing(new RetryAfter(600)));
   await makeDue();
   await batchesOf(throwing(new Throttled(600)));
-  await operatingOn(db).ask({ command: 'resume', messageType: lane.messageType });
+  await operatingOn(db).ask({ command: 'resume', messageType: lane.messageType, takeOver: true });
   await ingest(ids(3));
   expect(await batchesOf(() => undefined)).toEqual([['bad'], ids(3)]);
 });

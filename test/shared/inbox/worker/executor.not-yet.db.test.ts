@@ -133,7 +133,7 @@ describe.each([null, 'k'])('the count of waits, with the key %s,', (partitionKey
 
   test.each([{}, { onFailed() {} }])('starts again after a requeue: %o', async (more) => {
     await throwInTurn([notYet(2)], more);
-    await ask({ command: 'requeue', ids: [(await shown()).id] });
+    await ask({ command: 'requeue', ids: [(await shown()).id], afterOnFailed: true });
     expect(await nextWait()).toContain('wait 1 of');
   });
 

@@ -33,7 +33,7 @@ const { ask } = operatingOn(db);
 const pass = () => undefined;
 const slowDown = () => Promise.reject(new Throttled(600, 'too many requests'));
 const status = async () => (await ask({ command: 'status' })).lanes[0];
-const resume = () => ask({ command: 'resume', messageType });
+const resume = () => ask({ command: 'resume', messageType, by: 'operator' });
 const findings = async () =>
   (await ask({ command: 'doctor' })).findings.filter(({ check }) => check === 'lane');
 

@@ -120,7 +120,7 @@ describe('onFailed', () => {
     expect(rows).toMatchObject([{ state: 3, retry_count: 1, last_error: 'sold out' }]);
     expect(await db.count('outbox')).toBe(1);
 
-    await operatingOn(db).ask({ command: 'requeue', ids: [rows[0]?.id], dryRun: false });
+    await operatingOn(db).ask({ command: 'requeue', ids: [rows[0]?.id], afterOnFailed: true });
     await sweep();
     expect([handle.mock.calls.length, await db.count('outbox')]).toEqual([2, 2]);
   });

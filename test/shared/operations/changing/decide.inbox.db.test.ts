@@ -175,7 +175,7 @@ describe('pause', () => {
       state: 'paused',
       pause: { by: 'Ada', reason: 'bad deploy', until: null },
     });
-    await ask({ command: 'resume', messageType: 'order.placed' });
+    await ask({ command: 'resume', messageType: 'order.placed', by: 'Ada' });
     expect(await claim()).toHaveLength(1);
   });
 });

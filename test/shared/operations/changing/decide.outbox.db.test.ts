@@ -209,8 +209,8 @@ describe('pause and resume', () => {
     await db.outbox.markUnavailable({ destination: 'orders', reason: 'down', pauseSeconds: 0, tried: [] });
     const { lanes } = await ask({ command: 'status' });
     expect(lanes[0]).toMatchObject({ state: 'paused', breaker: { lastError: 'down' } });
-    expect((await ask({ command: 'resume', destination: 'orders' })).changed).toBe(true);
-    expect((await ask({ command: 'resume', destination: 'orders' })).changed).toBe(false);
+    expect((await ask({ command: 'resume', destination: 'orders', by: 'Ada' })).changed).toBe(true);
+    expect((await ask({ command: 'resume', destination: 'orders', by: 'Ada' })).changed).toBe(false);
     expect((await ask({ command: 'status' })).lanes[0]).toMatchObject({ state: 'unavailable', pause: null });
     await db.clear('lanes');
     await ask({ ...pause, seconds: 1 });

@@ -108,7 +108,7 @@ test('neither does the command line or the console', async ({ onTestFinished }) 
       { command: 'show', id, payload: true },
       { command: 'trace', id },
       { command: 'pause', ...lane, by: 'me', reason: 'test' },
-      { command: 'resume', ...lane },
+      { command: 'resume', ...lane, by: 'me' },
       { command: 'requeue', ids: [id] },
       { command: 'discard', ids: [id], by: 'me', reason: 'test' },
     ])

@@ -45,8 +45,8 @@ describe('a message that changed between the read and the write is left alone', 
     await inbox.claim(claimRequest());
     const before = await rowsOf('inbox_messages');
     const [running, due] = before.map(({ id }) => id);
-    await execute(pool, discardInbox(tables, { ids: [running], note: 'x' }));
-    await execute(pool, requeueInbox(tables, { ids: [running, due] }));
+    await execute(pool, discardInbox(tables, { ids: [running], note: 'x', onlyFailed: false }));
+    await execute(pool, requeueInbox(tables, { ids: [running, due], afterOnFailed: false }));
     expect(await rowsOf('inbox_messages')).toEqual(before);
   });
 
@@ -61,7 +61,13 @@ describe('a message that changed between the read and the write is left alone', 
     await execute(pool, requeueOutbox(tables, { destination: 'orders', token: held?.token, ids }));
     await execute(
       pool,
-      discardOutbox(tables, { destination: 'orders', token: held?.token, ids: ids.slice(1), note: 'x' }),
+      discardOutbox(tables, {
+        destination: 'orders',
+        token: held?.token,
+        ids: ids.slice(1),
+        note: 'x',
+        onlyFailed: false,
+      }),
     );
     expect(await rowsOf('outbox_messages')).toEqual(before);
   });
@@ -76,7 +82,13 @@ it('a command whose own lease ran out changes nothing', async () => {
   await execute(pool, requeueOutbox(tables, { destination: 'orders', token: held?.token, ids: [failed] }));
   await execute(
     pool,
-    discardOutbox(tables, { destination: 'orders', token: held?.token, ids: [failed], note: 'x' }),
+    discardOutbox(tables, {
+      destination: 'orders',
+      token: held?.token,
+      ids: [failed],
+      note: 'x',
+      onlyFailed: false,
+    }),
   );
   await execute(pool, releaseFollowers(tables, { destination: 'orders', token: held?.token, keys: ['k'] }));
   expect(await rowsOf('outbox_messages')).toEqual(before);

@@ -196,7 +196,7 @@ it('reports the fields that stay, also on a second run, and never quotes them', 
     ]);
     expect(JSON.stringify(answer)).not.toContain(ADDRESS);
   }
-  await ask({ command: 'resume', destination: 'orders' });
+  await ask({ command: 'resume', destination: 'orders', by: 'tester' });
   expect(await tablesWith(ADDRESS)).toEqual(['inbox', 'keys']);
 });
 

@@ -60,7 +60,7 @@ describe.for(['inbox', 'outbox'] as const)('a replay under live traffic in the %
 
     await ask({ command: 'pause', ...lane, ...signed });
     await inPages(all);
-    await ask({ command: 'resume', ...lane });
+    await ask({ command: 'resume', ...lane, by: 'Ada' });
     const again = await work();
     expect([keysOutOfOrder(again), again.toSorted()]).toEqual([[], done.toSorted()]);
   });
@@ -71,7 +71,7 @@ describe.for(['inbox', 'outbox'] as const)('a replay under live traffic in the %
     await ask({ command: 'pause', ...lane, ...signed });
     const done: string[] = [];
     const notice = await replayBesideTraffic(done);
-    await ask({ command: 'resume', ...lane });
+    await ask({ command: 'resume', ...lane, by: 'Ada' });
     await work(done);
     expect([done.length, keysOutOfOrder(done)]).toEqual([74, []]);
     expect(notice).toMatchObject({ keysWithLater: { count: 0, more: false }, warnings: [] });
