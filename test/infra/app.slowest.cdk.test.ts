@@ -65,13 +65,13 @@ describe('the app', () => {
     expect(endpoints.map(({ Properties }) => Properties.SubnetIds.length)).toEqual([1, 1, 1]);
   });
 
-  it('has no traces as cdk.json sets it up, and has them without that setting', () => {
+  it('has traces only if they are turned on', () => {
     const traced = (context = {}) =>
       Template.fromStack(theApp(context)).findResources('AWS::Lambda::Function', {
         Properties: { TracingConfig: { Mode: 'Active' } },
       });
     expect(traced()).toEqual({});
-    expect(traced({ 'relaybox:tracing': undefined })).not.toEqual({});
+    expect(traced({ 'relaybox:tracing': true })).not.toEqual({});
   });
 
   it('takes destinations and inboxes by their ARNs', () => {

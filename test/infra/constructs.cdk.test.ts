@@ -77,7 +77,6 @@ describe('the relay', () => {
       MemorySize: 512,
       Timeout: 60,
       RecursiveLoop: 'Allow',
-      TracingConfig: { Mode: 'Active' },
     });
     template.hasResourceProperties('AWS::Lambda::EventInvokeConfig', {
       FunctionName: { Ref: idOf(stack, relay.function) },

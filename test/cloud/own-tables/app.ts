@@ -16,7 +16,6 @@ const relaybox = new Relaybox(stack, 'Relaybox', {
   logins: { tables: ['tickets.invoices'], roles: ['ticket_sellers'] },
   tables: { schema: 'tickets_relaybox' },
   monitoring: { expressions: false },
-  tracing: false,
 });
 relaybox.addHandler('Invoice', { messageType: 'ticket.sold', entry: entry(handler) });
 if (repair) relaybox.addMigration('Repair1', { folder: repair, baseline: 'none' });

@@ -36,7 +36,6 @@ const relaybox = new Relaybox(stack, 'Relaybox', {
   inboxes: [{ source: 'shipping', fifo: true }, { source: 'shipping' }],
   relay: { sweepInterval },
   monitoring: { expressions: false },
-  tracing: false,
 });
 relaybox.addHandler('Parcels', {
   messageTypes: ['parcel.moved', 'parcel.billed'],

@@ -65,7 +65,6 @@ const relaybox = new Relaybox(depot, 'Relaybox', {
   destinations: { crates: Destination.queue(queue, { keyed: false }) },
   inboxes: [{ source: 'depot', queue }],
   monitoring: { expressions: false },
-  tracing: false,
 });
 relaybox.addHandler('Store', { messageType: 'crate.packed', entry: entry('store.ts') });
 const pack = relaybox.addProducer('Pack', { entry: entry('pack.ts'), expectedConcurrency: 1 });

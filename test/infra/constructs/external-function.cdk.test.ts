@@ -41,7 +41,6 @@ function sideBySide(setup: Setup, { handlers = true } = {}) {
     destinations: { orders: Destination.queue(new sqs.Queue(stack, 'Orders'), { format: 'plain' }) },
     inboxes: [{ source: 'payments' }],
     logins: false,
-    tracing: false,
     ...given,
   });
   const externals = {

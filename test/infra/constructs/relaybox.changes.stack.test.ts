@@ -66,7 +66,7 @@ const CHANGES: { name: string; from?: Change; to: Change; logsIn?: true }[] = [
   { name: 'one key for logs and logins', from: passwords, to: { props: oneKey }, logsIn: true },
   { name: 'the plain format and keys', to: { topic: { format: 'plain', keyed: true, onFailedKey: 'skip' } } },
   { name: 'TLS', from: { database: () => ({ tls: false }) }, to: defaults, logsIn: true },
-  { name: 'no tracing', to: set({ tracing: false }) },
+  { name: 'tracing', to: set({ tracing: true }) },
   { name: 'sleep', to: set({ sleep: true }) },
   { name: 'a service name', to: set({ serviceName: 'shop' }) },
   {

@@ -49,8 +49,14 @@ describe('functions', () => {
     expect(groups[LogGroup.Ref]?.['Properties']).toMatchObject({ RetentionInDays: 30 });
   });
 
-  it.each(functions)('%s is traced', (_, { TracingConfig }) => {
-    expect(TracingConfig).toEqual({ Mode: 'Active' });
+  it('are traced, and may write traces, only with `tracing: true`', () => {
+    expect(JSON.stringify(template.toJSON())).not.toMatch(/TracingConfig|xray:/);
+    const traced = secured({ tracing: true }).template();
+    const found = traced.findResources('AWS::Lambda::Function', {
+      Properties: { TracingConfig: { Mode: 'Active' } },
+    });
+    expect(Object.keys(found)).toEqual(functions.map(([id]) => id));
+    expect(JSON.stringify(traced.toJSON())).toContain('xray:PutTraceSegments');
   });
 
   it.each(functions)('%s runs in the private subnets', (_, { VpcConfig }) => {

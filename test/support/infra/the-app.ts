@@ -18,8 +18,8 @@ export const existingVpc = {
   'relaybox:availabilityZones': 'a,b',
 };
 
-/** In a clone, `cdk.json` has a service's own settings. Of those that we ship, only `tracing` differs from its default. */
-const isInherited = (name: string) => !name.startsWith('relaybox:') || name === 'relaybox:tracing';
+/** In a clone, `cdk.json` has a service's own settings. Those that we ship equal their defaults. */
+const isInherited = (name: string) => !name.startsWith('relaybox:');
 
 /** The ready app as we ship it, plus overrides. */
 export function theApp(change: Readonly<Record<string, unknown>> = {}): RelayboxStack {
