@@ -51,7 +51,7 @@ function clientOf(resource: Resource, resources: readonly Resource[]): Client {
     functionName: name,
     stack: stack.name,
     source: env['RELAYBOX_SOURCE'],
-    serviceName: env['POWERTOOLS_SERVICE_NAME'],
+    serviceName: env['RELAYBOX_SERVICE_NAME'] ?? env['POWERTOOLS_SERVICE_NAME'],
     schema: env['RELAYBOX_SCHEMA'],
     outboxTable: env['RELAYBOX_OUTBOX_TABLE'],
     inboxTable: env['RELAYBOX_INBOX_TABLE'],

@@ -1,5 +1,5 @@
 import { Duration, Lazy, aws_lambda as lambda, type aws_sqs as sqs } from 'aws-cdk-lib';
-import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
+import { Match, Template } from 'aws-cdk-lib/assertions';
 import { SqsEventSource } from 'aws-cdk-lib/aws-lambda-event-sources';
 import { describe, expect, test } from 'vitest';
 import type { ConsumerProps, RelayboxProps } from '../../../infra/index.ts';
@@ -194,20 +194,14 @@ describe('a custom Powertools service name', () => {
     expect(variablesOf(parts, fn)).toMatchObject({ LATER: 'at the end' });
   });
 
-  test('is kept by addHandler and addConsumer, with a warning about alarms', () => {
+  test('is kept by addHandler and addConsumer, beside the name that the alarms use', () => {
     const parts = part();
     const relaybox = relayboxIn(parts);
     const fn = ours(parts, { environment: named });
     relaybox.addHandler('OrderPlaced', { messageType: 'order.placed', function: fn });
     relaybox.addConsumer('Emails', { code: inline, environment: { POWERTOOLS_SERVICE_NAME: 'mail' } });
     expect(variablesOf(parts, fn)).toMatchObject(named);
-    const warnings = Annotations.fromStack(parts.stack).findWarning(
-      '*',
-      Match.stringLikeRegexp('relaybox:other-service-name'),
-    );
-    expect(warnings.map(({ id }) => id)).toEqual(['/App/Ours', '/App/Relaybox/Emails/Function']);
-    expect(String(warnings[0]?.entry.data)).toContain(
-      `POWERTOOLS_SERVICE_NAME is shop, not ${relaybox.serviceName}, and POWERTOOLS_METRICS_NAMESPACE is Shop, not Relaybox`,
-    );
+    expect(variablesOf(parts, fn)).toMatchObject({ RELAYBOX_SERVICE_NAME: relaybox.serviceName });
+    expect(synthProblems(parts)).not.toContain('POWERTOOLS');
   });
 });

@@ -139,8 +139,7 @@ describe.each<[string, Setup]>([
   test('an external function gets the variables and the rights of its twin in the stack', () => {
     const app = sideBySide(setup);
     for (const kind of KINDS) {
-      const name = { RELAYBOX_SERVICE_NAME: app.relaybox.serviceName };
-      expect(app.variables(kind)).toEqual({ ...app.ownVariables(kind), ...name });
+      expect(app.variables(kind)).toEqual(app.ownVariables(kind));
       // The other tool owns the function's logs, network interfaces and queue.
       const ofRelaybox = app.ownRights(kind).filter((right) => !/^(logs|ec2):|ConsumerQueue/.test(right));
       expect(app.rights(kind)).toEqual(ofRelaybox);

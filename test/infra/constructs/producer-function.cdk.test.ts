@@ -14,6 +14,7 @@ test("a producer has a handler's settings, its own login, and an alarm", () => {
   const relaybox = relayboxIn(parts, {
     logins: {},
     logRetention: 7,
+    tracing: true,
     logEncryptionKey: new kms.Key(stack, 'Key'),
     alarmTopic: new sns.Topic(stack, 'Alarms'),
     monitoring: {},

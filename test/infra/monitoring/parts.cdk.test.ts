@@ -43,8 +43,8 @@ describe('a Relaybox', () => {
 
   it('uses the same service name in its alarms and functions', () => {
     const services = functions.map(([, { Properties }]) => Properties.Environment.Variables);
-    for (const { POWERTOOLS_SERVICE_NAME, POWERTOOLS_METRICS_NAMESPACE } of services) {
-      expect(POWERTOOLS_SERVICE_NAME).toBe(relaybox.serviceName);
+    for (const { RELAYBOX_SERVICE_NAME, POWERTOOLS_METRICS_NAMESPACE } of services) {
+      expect(RELAYBOX_SERVICE_NAME).toBe(relaybox.serviceName);
       expect(POWERTOOLS_METRICS_NAMESPACE).toBe('Relaybox');
     }
     const queries = alarms.filter(({ Metrics = [] }) => Metrics[0]?.Expression?.startsWith('SELECT'));
