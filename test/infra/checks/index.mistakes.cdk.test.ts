@@ -182,7 +182,9 @@ test.each([
       ],
     }),
     ({ monitoring }) =>
-      expect(monitoring?.node.tryFindChild('DeadLetters') !== undefined).toBe(answer === 'PASS'),
+      expect(monitoring?.node.children.some(({ node }) => node.id.startsWith('DeadLetters'))).toBe(
+        answer === 'PASS',
+      ),
   );
   expect(answerOn(found, 'alarms · App/In')).toBe(answer);
 });
