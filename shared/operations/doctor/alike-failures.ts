@@ -1,6 +1,10 @@
-/** The doctor's check for many messages that fail for one reason, whether they are Failed or still retrying. */
+/**
+ * The doctor's check for messages that fail for one reason, whether they are Failed or still retrying. It tells of many,
+ * and of a few if none gets through in their lane.
+ */
 import { type Found, nextStep } from '../port/findings.ts';
 import type { Operations } from '../port/port.ts';
+import { recentIn } from '../reading/throughput.ts';
 import {
   type Box,
   type Count,
@@ -67,7 +71,9 @@ async function ofLanes(
     byLane.push(groupsIn(lane, reasons));
   }
   const paused = lanes.filter(({ pause }) => pause !== null).map(({ lane }) => lane);
-  const found = worthTelling(byLane).map((alike) =>
+  const many = worthTelling(byLane);
+  const few = await withoutSuccess(store, box, byLane, many);
+  const found = [...many, ...few].map((alike) =>
     state === 'failed' ? ofFailed(box, alike) : ofRetrying(box, alike, paused),
   );
   // Each lane with Failed messages has a finding of the check `lane` anyway.
@@ -84,6 +90,24 @@ function worthTelling(byLane: readonly Alike[][]): Alike[] {
       .slice(0, 1);
   const own = acrossLanes(byLane.flatMap(largest));
   return own.length > 0 ? own : largest(acrossLanes(byLane.slice(0, ADDED_LANES).flat()));
+}
+
+/** The largest group of each lane that is not `told` of yet, and in which no message gets through. */
+async function withoutSuccess(
+  store: Operations,
+  box: Box,
+  byLane: readonly Alike[][],
+  told: readonly Alike[],
+): Promise<Alike[]> {
+  const groups = byLane
+    .flatMap((ofLane) => ofLane.toSorted((a, b) => b.count.count - a.count.count).slice(0, 1))
+    .filter(({ lanes: [lane] }) => !told.some(({ lanes }) => lanes.some((other) => other === lane)));
+  if (groups.length === 0) return [];
+  const processedIn = await recentIn(store, box);
+  // A count that was cut short proves nothing.
+  return acrossLanes(
+    groups.filter(({ lanes }) => lanes.map(processedIn).every(({ count, more }) => count === 0 && !more)),
+  );
 }
 
 function groupsIn(lane: LaneName, reasons: readonly (string | null)[]): Alike[] {
@@ -103,8 +127,9 @@ function acrossLanes(groups: readonly Alike[]): Alike[] {
   }));
 }
 
-function what({ pattern, lanes, count }: Alike, verb: string): string {
+function what({ pattern, lanes, count }: Alike, verb: string, verbOfOne = verb): string {
   const names = lanes.map((lane) => oneLine(laneLabel(lane), 100)).join(', ');
+  if (count.count === 1) return `1 message in ${names} ${verbOfOne}: ${oneLine(pattern, 300)}`;
   return `${count.more ? 'Many' : amount(count)} messages in ${names} ${verb} for the same reason: ${oneLine(pattern, 300)}`;
 }
 
@@ -129,7 +154,7 @@ function ofRetrying(box: Box, alike: Alike, paused: readonly LaneName[]): Found 
   const [lane, ...others] = alike.lanes;
   return {
     severity: 'warning',
-    what: what(alike, 'are being retried'),
+    what: what(alike, 'are being retried', 'is being retried'),
     ...nextStep(advice, {
       kind: 'list',
       box,

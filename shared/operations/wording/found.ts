@@ -11,7 +11,7 @@ export function identityOf({ lane, id }: ListedMessage): string {
 }
 
 /** A search meets a message twice if it ends meanwhile. The later sight of it counts. */
-export function newestFirst(messages: readonly ListedMessage[]): ListedMessage[] {
+export function newestFirst<Each extends ListedMessage>(messages: readonly Each[]): Each[] {
   const distinct = new Map(messages.map((message) => [identityOf(message), message]));
   return [...distinct.values()].sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
 }

@@ -65,7 +65,7 @@ it('reports a key whose new message ran after the preview', async () => {
   const done = await cli([...replay, '--yes', '--json', '--function', 'maintain'], lambda.env).finally(() =>
     lambda.stop(),
   );
-  expect(done.stderr).toContain('0 keys have later messages');
+  expect(done.stderr).not.toContain('later messages');
   expect(done.json().notice).toMatchObject({
     keysWithLater: { count: 1 },
     warnings: expect.arrayContaining([expect.stringContaining('To repair such keys')]),

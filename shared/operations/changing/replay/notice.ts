@@ -46,7 +46,7 @@ export async function noticeOf(
     if (found.messages > 0) warnings.push(...EFFECTS[query.box]);
     else if (!query.ids) warnings.push(await whyNothing(store, query));
   }
-  if (messages > 0) warnings.push(laterText(keysWithLater));
+  if (keysWithLater.count > 0 || keysWithLater.more) warnings.push(laterText(keysWithLater));
   for (const query of page.queries) warnings.push(...(await reachWarnings(store, query)));
   const unserved = new Set(changed.flatMap(({ heldUp }) => heldUp ?? []));
   if (keyed && !page.isPaused()) warnings.unshift(PAUSE_FIRST);
@@ -68,8 +68,8 @@ async function survey({ replays }: Operations, query: ReplayQuery) {
 }
 
 function laterText(keys: Count): string {
-  const found = `${plural(keys, 'key has', 'keys have')} later messages that are not selected.`;
-  if (keys.count === 0 && !keys.more) return found;
+  const some = keys.count === 0 ? 'Some keys may have' : plural(keys, 'key has', 'keys have');
+  const found = `${some} later messages that are not selected.`;
   const stopped = keys.more ? ' The search for them stopped early.' : '';
   return `${found}${stopped} Those that have finished do not run again, so a replayed message can overwrite their results.`;
 }

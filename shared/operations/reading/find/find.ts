@@ -4,7 +4,7 @@ import type { Operations, ScanQuery } from '../../port/port.ts';
 import type { Row } from '../../port/rows.ts';
 import { closingTime } from '../../port/wait-limit.ts';
 import { type RequestOf, rowIdIn } from '../../requests/requests.ts';
-import type { FindResponse, ListedMessage } from '../../responses/index.ts';
+import type { FindResponse, FoundMessage } from '../../responses/index.ts';
 import { newestFirst } from '../../wording/found.ts';
 import { storedMessage, textsOf } from '../stored.ts';
 import { type Cursor, decodeCursor, encodeCursor, firstCursor } from './cursor.ts';
@@ -14,7 +14,8 @@ import { foundIn, positionAfter, scansOf } from './scans.ts';
 import { anySpellingOf } from './spellings.ts';
 
 type Request = RequestOf<'find'>;
-type Matcher = (scan: ScanQuery, row: Row) => boolean;
+/** Names the parts of the row that contain the text. */
+type Matcher = (scan: ScanQuery, row: Row) => readonly string[];
 
 /** A request stops at the first of these limits, and returns a cursor. */
 const MOST = { pages: 50, ms: 5000 };
@@ -23,13 +24,16 @@ const DAY_MS = 86_400_000;
 
 export async function find(store: Operations, request: Request): Promise<FindResponse> {
   if (request.containing === undefined) return await latest(store, request);
-  const contains = matcherOf(request.containing);
+  const partsOf = matcherOf(request.containing);
   const deadline = Deadline.in(Math.min(MOST.ms, closingTime().remainingMs()));
   const cursor = await cursorFor(store, request);
   const period = periodOf(request, cursor.startMs);
   const progress = new Progress(scansOf(request, period), cursor);
-  const matches: Matcher = (scan, row) => contains(scan, row) && !progress.hasReported(foundIn(scan, row));
-  const found: ListedMessage[] = [];
+  const matches: Matcher = (scan, row) => {
+    const parts = partsOf(scan, row);
+    return parts.length > 0 && progress.hasReported(foundIn(scan, row)) ? [] : parts;
+  };
+  const found: FoundMessage[] = [];
   let pages = 0;
   for (const { scan, moveTo } of progress.turns()) {
     const page = await searchPage(store, scan, matches, request.limit - found.length);
@@ -73,21 +77,24 @@ function matcherOf(search: string): Matcher {
   const isIn = anySpellingOf(search);
   const id = rowIdIn(search);
   return ({ box, state }, row) => {
-    if (!row.flag('wanted')) return false;
+    if (!row.flag('wanted')) return [];
     const message = storedMessage(box, row);
     // The scan of Failed messages meets it.
-    if (state === 'ended' && message.place === 'failed') return false;
-    return (id !== undefined && message.id.endsWith(id)) || textsOf(message).some(isIn);
+    if (state === 'ended' && message.place === 'failed') return [];
+    const parts = textsOf(message).flatMap(([name, text]) => (isIn(text) ? name : []));
+    return id !== undefined && message.id.endsWith(id) ? ['id', ...parts] : parts;
   };
 }
 
 /** Reads one page, and returns up to `room` matches. */
 async function searchPage(store: Operations, scan: ScanQuery, matches: Matcher, room: number) {
   const rows = await store.scan({ ...scan, bytes: PAGE_BYTES });
-  const matching = rows.filter((row) => matches(scan, row));
-  const last = matching.length > room ? matching[room - 1] : rows.at(-1);
+  const matching = rows
+    .map((row) => ({ row, matchedIn: matches(scan, row) }))
+    .filter(({ matchedIn }) => matchedIn.length > 0);
+  const last = matching.length > room ? matching[room - 1]?.row : rows.at(-1);
   return {
-    found: matching.slice(0, room).map((row) => foundIn(scan, row)),
+    found: matching.slice(0, room).map(({ row, matchedIn }) => ({ ...foundIn(scan, row), matchedIn })),
     position: positionAfter(last, scan),
   };
 }

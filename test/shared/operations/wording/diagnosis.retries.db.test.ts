@@ -2,7 +2,9 @@ import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { batchFailureReason } from '../../../../shared/core/batch-failure.ts';
 import { Deadline } from '../../../../shared/core/deadline.ts';
 import { NotYet, Rejected, RetryAfter, Throttled, Unavailable } from '../../../../shared/core/errors.ts';
+import { RECENT_ROWS } from '../../../../shared/operations/reading/throughput.ts';
 import { countLimit } from '../../../../shared/operations/responses/index.ts';
+import { failureCount } from '../../../../shared/operations/wording/waits.ts';
 import { cli } from '../../../support/cli.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { handlingOn } from '../../../support/engine/handling.ts';
@@ -176,11 +178,20 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
     expect(await alike()).toMatchObject([{ what: expect.stringMatching(/^12 messages in mail .* 503$/) }]);
   });
 
+  const succeed = (name: string) =>
+    add(1, {
+      ...failing(600, name),
+      state: 2,
+      next_attempt_at_utc: null,
+      processed_at_utc: secondsFromNow(0),
+    });
+
   it('doctor names each lane that keeps failing, beside lanes with more scheduled messages', async () => {
     for (let n = 0; n < 6; n++) await add(40, scheduled(600, `reminder-${n}`));
     await add(30, failing(600));
     await add(10, failing(600, 'points', 'The table is missing'));
     await add(9, failing(600, 'few', 'A timeout'));
+    await succeed('few');
     const findings = await alike();
     expect(findings.map(({ what }) => what)).toEqual([
       '30 messages in mail are being retried for the same reason: The partner answered 503',
@@ -201,11 +212,15 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
   });
 
   it('doctor adds up the retries of five lanes, and no more', async () => {
-    for (let n = 0; n < 10; n++) await add(1, failing(600, `lane-${n}`));
+    for (let n = 0; n < 10; n++) {
+      await add(1, failing(600, `lane-${n}`));
+      await succeed(`lane-${n}`);
+    }
     expect(await alike()).toMatchObject([{ severity: 'ok' }]);
     for (const name of ['mail', 'points']) {
       await add(6, failing(600, name, 'The table is missing'));
       await add(7, failing(600, name, `Only in ${name}`));
+      await succeed(name);
     }
     expect(await alike()).toMatchObject([{ what: expect.stringMatching(/^12 messages in .* is missing$/) }]);
   });
@@ -249,9 +264,48 @@ it('status does not claim that nothing was processed, when a flood of Failed mes
   });
   await db.insert('inbox', ended(2, 10));
   const recent = async () => (await ask({ command: 'status' })).lanes[0]?.recentlyProcessed;
-  await db.insertMany('inbox', Array(countLimit).fill(ended(3, 3_600)));
+  await db.insertMany('inbox', Array(RECENT_ROWS).fill(ended(3, 3_600)));
   await db.update('inbox', ended(2, 10), { state: 2 });
   expect(await recent()).toEqual({ count: 1, more: false });
   await db.update('inbox', ended(3, 0), { state: 3 });
   expect(await recent()).toSatisfy(({ count, more }) => count === 1 || more);
+});
+
+it("status counts a quiet lane's processed messages beside a busy one's", async () => {
+  const ended = (message_type: string, seconds: number) => ({
+    message_type,
+    state: 2,
+    processed_at_utc: secondsFromNow(-seconds),
+  });
+  await db.insertMany('inbox', [{ message_type: 'busy' }, { message_type: 'quiet' }]);
+  await db.insertMany('inbox', [...Array(1500).fill(ended('busy', 1)), ...Array(3).fill(ended('quiet', 20))]);
+  const { lanes } = await ask({ command: 'status' });
+  expect(lanes.map(({ recentlyProcessed }) => recentlyProcessed)).toEqual([
+    { count: 1500, more: false },
+    { count: 3, more: false },
+  ]);
+});
+
+it.each([
+  ['are being retried', { next_attempt_at_utc: secondsFromNow(3_600) }],
+  ['failed', { state: 3, processed_at_utc: secondsFromNow(0) }],
+])(
+  'the doctor names the error of a few messages that %s, unless another gets through',
+  async (verb, columns) => {
+    const failing = { message_type: 'pay', retry_count: 1, last_error: 'No route', ...columns };
+    await db.insertMany('inbox', Array(3).fill(failing));
+    const told = async () =>
+      (await ask({ command: 'doctor' })).findings.filter(({ what }) => what.includes('No route'));
+    expect(await told()).toMatchObject([
+      { severity: 'warning', what: `3 messages in pay ${verb} for the same reason: No route` },
+    ]);
+    await db.insert('inbox', { message_type: 'pay', state: 2, processed_at_utc: secondsFromNow(0) });
+    expect(await told()).toEqual([]);
+  },
+);
+
+it('counts the rejection of an outbox message as a failure', async () => {
+  await db.insert('outbox', { state: 3, retry_count: 0, last_error: 'too large' });
+  const { messages } = await ask({ command: 'failed', box: 'outbox' });
+  expect(messages.map(failureCount)).toEqual([1]);
 });
