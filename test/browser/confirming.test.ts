@@ -145,21 +145,78 @@ it('goes on with the counted messages after a failed request', async () => {
   expect(await idsIn(DISCARDED)).toEqual(counted);
 });
 
+it('says what a change has done whose answer was lost', async () => {
+  const counted = await add(2300, failed);
+  const page = await open(FAILED_PAYMENTS);
+  let changes = 0;
+  await page.route('**/requests', async (route) => {
+    const { command, dryRun } = route.request().postDataJSON();
+    if (command !== 'discard' || dryRun || ++changes !== 2) return route.continue();
+    await route.fetch();
+    await route.abort();
+  });
+  const yes = await askToDiscard(page, '2,300');
+  await yes();
+  await see(page, 'The answer was lost on its way. The last request may have changed its messages');
+  await yes();
+  await see(page, 'Discarded 2,300 messages. For 1,000 of them, an answer was lost');
+  expect(await page.getByRole('status').textContent()).not.toContain('unchanged');
+  expect(await idsIn(DISCARDED)).toEqual(counted);
+});
+
+it('gives each reason for a refusal its own count', async () => {
+  const counted = await add(12, failed);
+  const page = await open(FAILED_PAYMENTS);
+  const yes = await askToDiscard(page, '12');
+  await ask({ command: 'requeue', ids: counted.slice(0, 4) });
+  await ask({ command: 'discard', ids: counted.slice(4, 11), by: 'ada', reason: 'junk' });
+  await yes();
+  await see(
+    page,
+    'Discarded 1 message. 7 left unchanged: The message has already been discarded. 4 left unchanged: The message is no longer Failed.',
+  );
+});
+
+it('accounts for every lane of a group', async () => {
+  for (const letter of 'abcdefg') await add(2, { ...failed, message_type: `job.${letter}` });
+  const page = await open('failed');
+  await button(page, 'Discard this group').click();
+  await button(page, 'Discard 14 messages').waitFor();
+  expect(await page.locator('dialog .subject').textContent()).toMatch(/job\.d, job\.e and 2 more lanes$/);
+});
+
+it('lists and discards a group with a long reason and emoji, and then lists it as Discarded', async () => {
+  await add(3, { ...failed, last_error: `No ${'📦 is left. '.repeat(60)}` });
+  await add(1, failed);
+  const page = await open('failed');
+  await page.getByRole('link', { name: /is left/ }).click();
+  await (await askToDiscard(page, '3'))();
+  await see(page, 'Discarded 3 messages.');
+  await page.getByRole('link', { name: 'Discarded', exact: true }).click();
+  await page.getByRole('heading', { name: '3 messages' }).waitFor();
+});
+
+it('says how to change all matches of a filter that names no lane', async () => {
+  await add(2, failed);
+  await see(await open('messages?box=inbox&state=failed&error=refused'), 'choose a destination or a type');
+});
+
 it('counts the old messages of every page, and requeues them only if you include them', async () => {
   await add(900, { ...failed, destination: 'orders' }, 'outbox');
   await add(1500, { ...failed, destination: 'orders', created_at_utc: daysAgo(400) }, 'outbox');
   const page = await open('messages?box=outbox&destination=orders&state=failed');
   await button(page, 'Requeue all matching').click();
   await see(page, 'Include 1,500 messages older than');
-  await button(page, 'Requeue 2,400 messages').click();
+  await button(page, 'Requeue 900 messages').click();
   await see(page, 'Requeued 900 messages. 1,500 left unchanged');
+  expect(await page.getByRole('status').textContent()).not.toContain('--');
   await button(page, 'Requeue all matching').click();
   await page.getByLabel('Include 1,500 messages').check();
   await button(page, 'Requeue 1,500 messages').click();
   await see(page, 'Requeued 1,500 messages.');
 });
 
-it('says before a requeue that onFailed has run', async () => {
+it('requeues messages whose onFailed has run only if you include them', async () => {
   const [id] = await add(3, {});
   const policy = { onFailedKey: 'block', hasOnFailed: true } as const;
   const claim = async () => (await db.inbox.claim(claimRequest({ messageType: 'pay' }))).messages;
@@ -172,21 +229,18 @@ it('says before a requeue that onFailed has run', async () => {
     await db.inbox.markEnded(transaction, message, policy);
     await transaction.commit();
   }
+  await see(await open(`message?id=${id}`), 'onFailed has run');
+  const plain = await add(2, failed);
   const page = await open(FAILED_PAYMENTS);
   await button(page, 'Requeue all matching').click();
   await see(page, 'onFailed has already run for 3 messages');
   await inspect(page);
-  await see(await open(`message?id=${id}`), 'onFailed has run');
-});
-
-it("warns if a pause shortens a colleague's that began while the dialog was open", async () => {
-  const page = await open('');
-  await button(page, 'Pause by name').click();
-  await page.getByRole('dialog').getByLabel('Destination').fill('orders');
-  await page.getByLabel('Reason').fill('upgrade');
-  await page.getByLabel('Duration').selectOption('3600');
-  await ask({ command: 'pause', destination: 'orders', by: 'ada', reason: 'charges twice' });
-  await button(page.getByRole('dialog'), 'Pause').click();
-  await see(page, /Paused orders .*replaced a pause by ada \(charges twice\)/);
-  await inspect(page);
+  await button(page, 'Requeue 2 messages').click();
+  await see(page, 'Requeued 2 messages. 3 left unchanged');
+  expect(await idsIn(PENDING)).toEqual(plain);
+  await button(page, 'Requeue all matching').click();
+  await page.getByLabel('Include 3 messages whose onFailed has run').check();
+  await button(page, 'Requeue 3 messages').click();
+  await see(page, 'Requeued 3 messages.');
+  expect(await idsIn(FAILED)).toEqual([]);
 });

@@ -68,6 +68,32 @@ it('Back leaves a running change in sight, and its result says that it is about 
   );
 });
 
+it('stays in front while its change hangs, reacts to Stop, and then does what it says', async () => {
+  const id = await row(failedColumns());
+  const { page, hold, heal, settle } = await open('failed');
+  await button(page, 'Discard this group').click();
+  await page.getByLabel('Reason', { exact: true }).fill('junk');
+  await button(page, 'Discard 1 message').waitFor();
+  const held = hold(({ command }) => command === 'discard');
+  await button(page, 'Discard 1 message').click();
+  await button(page, 'Stop').click();
+  await see(page, 'Stopping.');
+  for (let presses = 0; presses < 3; presses++) {
+    await page.keyboard.press('Escape');
+    await settle();
+  }
+  expect(await page.locator('dialog:modal').count()).toBe(1);
+  heal();
+  await held[0]?.fail();
+  expect(await page.getByLabel('Reason', { exact: true }).inputValue()).toBe('junk');
+
+  // Even a dialog that replaces an open one starts afresh.
+  await button(page, 'Requeue this group').dispatchEvent('click');
+  await button(page, 'Requeue 1 message').click();
+  await see(page, 'Requeued 1 message.');
+  expect((await outboxRow(id)).state).toBe(0);
+});
+
 it('describes itself with its subject, its effect and a late warning, but not with its fields', async () => {
   const id = await row({ next_attempt_at_utc: '2999-01-01T00:00:00Z' });
   const { page } = await open(`message?id=${id}`);

@@ -35,6 +35,44 @@ it('reloads the findings and the charts as soon as the database is back', async 
   expect(await page.getByRole('alert').count()).toBe(0);
 });
 
+it("reloads the findings when a lane's troubles change, but not while its counts only grow", async () => {
+  const { page, pass, hold } = await open();
+  await db.insertMany('outbox', Array(9).fill(failedColumns()));
+  await pass(10);
+  expect(await page.locator('.findings').textContent()).toContain('the queue refused it');
+  const calls = hold(({ command }) => command === 'doctor');
+  await row(failedColumns());
+  await pass(10);
+  await link(page, '10 failed in orders').waitFor();
+  expect(calls).toEqual([]);
+});
+
+it.each(['traffic', 'messages?box=outbox&state=failed'])(
+  'recovers from a Refresh of %s in an outage',
+  async (view) => {
+    await row(failedColumns());
+    const { page, pass, settle, fail, heal } = await stillPage(browser, `${running.url}#${view}`);
+    const shown = await page.locator('main option, main h2').allTextContents();
+    fail(() => true);
+    await button(page, 'Refresh').click();
+    await settle();
+    await see(page, 'The database is away.');
+    heal();
+    await pass(10);
+    expect(await page.getByRole('alert').count()).toBe(0);
+    expect(await page.locator('main option, main h2').allTextContents()).toEqual(shown);
+  },
+);
+
+it('keeps the times of a trace as they were loaded', async () => {
+  const id = await row();
+  const { page, pass } = await stillPage(browser, `${running.url}#trace?id=${id}`);
+  const times = await page.locator('.way .legend').textContent();
+  await pass(600);
+  await see(page, 'This view is');
+  expect(await page.locator('.way .legend').textContent()).toBe(times);
+});
+
 it('lets a slow doctor finish while the status comes and goes, and then asks once more', async () => {
   await row(failedColumns());
   const { page, pass, hold, fail, heal } = await open();

@@ -32,17 +32,21 @@ it('keeps a text out of the address, and traces it only on request', async () =>
   await db.insert('inbox', { state: 2, processed_at_utc: daysAgo(3), payload: '"jane@example.com"' });
   const { page, addresses, commands } = await watching('jane');
   await lookUp(page, 'jane@example.com');
+  await enter(link(page, 'Trace this text'));
+  await see(page, 'No message found');
+  expect(commands.filter((command) => command !== 'find')).toEqual(['trace']);
+  commands.length = 0;
+  await page.goBack();
   await enter(link(page, 'Search the last 7 days'));
   await enter(page.locator('.pick a'));
   await button(page, 'Show payload').waitFor();
   await page.goBack();
   await see(page, /^1 message/);
   expect(new Set(commands)).toEqual(new Set(['find']));
-  await enter(link(page, 'Trace this text'));
-  await see(page, 'No message found');
-  expect(commands.at(-1)).toBe('trace');
+  await see(page, 'Found in: payload');
+  // A trace would not find it there.
+  expect(await link(page, 'Trace this text').count()).toBe(0);
   expect([...addresses, await page.title()].join()).not.toContain('jane');
-  await page.goBack();
   await page.reload();
   await see(page, 'Latest messages');
 });

@@ -16,6 +16,12 @@ export function Search({ text, params }: { text: string; params: Params }) {
   const title = running
     ? `Searching… ${amount(messages.length)} so far`
     : plural({ count: messages.length, more: !complete }, 'message');
+  // A trace knows only whole ids. Each match has its own link to its trace.
+  const mayBeId =
+    messages.length === 0 ||
+    messages.some(({ id, correlationId, externalMessageId }) =>
+      [id, correlationId, externalMessageId].includes(text),
+    );
   const toggle = (
     <button type="button" onClick={running ? stop : goOn}>
       {running ? 'Stop' : 'Search further'}
@@ -45,14 +51,16 @@ export function Search({ text, params }: { text: string; params: Params }) {
           )}
         </Card>
       )}
-      <div class="heading">
-        <p class="muted">
-          Is it a message id or a correlation id? A trace sends the text to the database, which may log it.
-        </p>
-        <a class="button" href={href('trace', { search })}>
-          Trace this text
-        </a>
-      </div>
+      {mayBeId && (
+        <div class="heading">
+          <p class="muted">
+            Is it a message id or a correlation id? A trace sends the text to the database, which may log it.
+          </p>
+          <a class="button" href={href('trace', { search })}>
+            Trace this text
+          </a>
+        </div>
+      )}
     </>
   );
 }

@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { Responses } from '../../../../shared/operations/operate.ts';
-import type { ListedMessage } from '../../../../shared/operations/responses/index.ts';
+import type { FoundMessage } from '../../../../shared/operations/responses/index.ts';
 import { newestFirst } from '../../../../shared/operations/wording/found.ts';
 import type { Request } from '../../../target.ts';
 import { useAging } from '../age.tsx';
@@ -17,7 +17,7 @@ export interface Progress {
   readonly from?: string;
   /** When the search for the first of these messages began. */
   readonly askedAt: number;
-  readonly messages: readonly ListedMessage[];
+  readonly messages: readonly FoundMessage[];
   /** The latest answer. */
   readonly page?: Responses['find'];
   /** The search runs until it has this many messages. */

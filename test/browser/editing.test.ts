@@ -1,0 +1,62 @@
+import type { Page } from 'playwright-core';
+import { afterAll, beforeEach, expect, it } from 'vitest';
+import { startConsoleProcess } from '../support/console.ts';
+import { engine } from '../support/engine/engine.ts';
+import { failedColumns, operatingOn } from '../support/engine/operations.ts';
+import { daysAgo } from '../support/engine/values.ts';
+import { button, inspect, link, see, watchedBrowser } from './browser.ts';
+
+const db = await engine.createDatabase();
+const { row, outboxRow } = operatingOn(db);
+const running = await startConsoleProcess(['--url', db.url, '--by', 'bob']);
+const browser = await watchedBrowser();
+beforeEach(() => db.clear());
+afterAll(async () => {
+  await running.stop();
+  await db.drop();
+});
+
+const editor = (page: Page) => page.getByRole('textbox', { name: 'Payload' });
+const confirm = (page: Page) => button(page, 'Requeue 1 message').click();
+
+async function editing(id: string, text: string): Promise<Page> {
+  const page = await browser.newPage();
+  await page.goto(`${running.url}#message?id=${id}`);
+  await button(page, 'Edit and requeue').click();
+  await editor(page).fill(text);
+  await page.getByLabel('Reason').fill('INC-12');
+  return page;
+}
+
+it.each(['inbox', 'outbox'] as const)(
+  'tells the second editor in the %s, and keeps both texts',
+  async (box) => {
+    const id = await db.insert(box, failedColumns({ payload: '{"a":"é📦","b":1}' }));
+    const [first, second] = [await editing(id, '{"a":2,"b":1}'), await editing(id, '{"a":1,"b":2}')];
+    await confirm(first);
+    await see(first, 'Requeued 1 message.');
+    await db.update(box, failedColumns(), { state: 0 });
+    await confirm(second);
+    await see(second, 'The payload has been replaced since you read it.');
+    expect(await editor(second).inputValue()).toBe('{"a":1,"b":2}');
+    expect(await db.rows(box, { state: 3 })).toMatchObject([{ payload: '{"a":2,"b":1}' }]);
+  },
+);
+
+it('keeps a refused edit, sends it with consent, and links to its new id', async () => {
+  const id = await row(failedColumns({ created_at_utc: daysAgo(40) }));
+  const page = await editing(id, '{"fixed":42}');
+  await confirm(page);
+  await page.getByRole('alert').nth(1).waitFor();
+  expect((await outboxRow(id)).state).toBe(3);
+  expect(await page.getByRole('dialog').textContent()).not.toContain('--');
+  await inspect(page);
+  await page.getByRole('checkbox').check();
+  await confirm(page);
+  await see(page, 'Its new id is');
+  const [copy] = await db.rows('outbox', { state: 0 });
+  expect(copy?.payload).toBe('{"fixed":42}');
+  await link(page.locator('.facts'), String(copy?.id)).waitFor();
+  await link(page.getByRole('status'), String(copy?.id)).click();
+  await see(page, 'Payload replaced by bob');
+});
