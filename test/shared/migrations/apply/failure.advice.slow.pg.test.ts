@@ -1,5 +1,4 @@
 /** Follows what an error or the manual advises for a file that cannot get its lock, or cannot see its rows. */
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { CENTS, NOTE, SHOP, stage } from '../../../support/stage.ts';
 
@@ -22,22 +21,45 @@ test('beside a slow reader, the error names a pause, and a lock_timeout with whi
   expect(await deployment).toEqual(['030.sql']);
 });
 
-test("under forced row-level security, the manual's line turns a missed backfill into an error", async () => {
+test('under forced row-level security, a backfill fails instead of missing rows, and both remedies work', async () => {
   const db = await stage();
   await db.deploy(SHOP);
   const owner = await db.login(`ALTER TABLE orders OWNER TO $role; GRANT ALL ON relaybox_migrations TO $role;
     ALTER TABLE orders ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY`);
-  const page = readFileSync('docs/migrations.md', 'utf8');
-  const [line] = /SET row_security = \w+/.exec(page) ?? [];
   const backfill = 'UPDATE orders SET cents = cents + 1;';
-  expect(await db.fail(next(`${line}; ${backfill}`), owner)).toContain('row-level security');
+  const error = await db.fail(next(backfill), owner);
+  expect(error).toMatch(/row-level security.*NO FORCE/);
+  // By hand, the file would miss the same rows.
+  expect(error).not.toContain('INSERT INTO');
 
-  const missed = next(backfill);
+  const [withPolicy] = /SET row_security = on;/.exec(error) ?? [];
+  const missed = next(`${withPolicy} ${backfill}`);
   await db.deploy(missed, owner);
   expect(await db.value(CENTS)).toBe('500');
 
   const force = 'ALTER TABLE orders FORCE ROW LEVEL SECURITY;';
-  const lifted = `${line}; ${force.replace('FORCE', 'NO FORCE')} ${backfill} ${force}`;
-  await db.deploy({ ...missed, '040.sql': lifted }, owner);
+  await db.deploy(
+    { ...missed, '040.sql': `${force.replace('FORCE', 'NO FORCE')} ${backfill} ${force}` },
+    owner,
+  );
   expect(await db.value(CENTS)).toBe('501');
+});
+
+test.each(['CREATE TABLE notes (n integr)', 'SELECT 1/0', 'DROP TABLE nothing'])(
+  'the error of %s offers no statement that would skip the file',
+  async (sql) => {
+    const db = await stage();
+    await db.deploy(SHOP);
+    expect(await db.fail(next(sql))).toMatch(/^030\.sql failed.*Fix the cause, and deploy again\.$/);
+  },
+);
+
+test.each([
+  ['a timeout', "SET statement_timeout = '50ms'; SELECT pg_sleep(600)"],
+  ['a missing right', 'SET ROLE pg_monitor; DELETE FROM orders'],
+])('after %s, the error offers the statement that records a run by hand', async (_, sql) => {
+  const db = await stage();
+  await db.deploy(SHOP);
+  await db.obey(await db.fail(next(sql)));
+  expect(await db.deploy(next(sql))).toEqual([]);
 });

@@ -86,7 +86,11 @@ test.each([
 ])('the printed statements run for the name %j', async (odd) => {
   const [db, id] = [await stage(), odd.slice(0, 20)];
   const files = (sql: string) => ({ [`1${odd}.sql`]: sql, '2.sql': 'SELECT' });
-  for (const next of [files(`SELECT "${'ü'.repeat(30)}"`), files('SELECT 2'), { '2.sql': 'SELECT' }]) {
+  for (const next of [
+    files(`DO $$ BEGIN RAISE insufficient_privilege USING MESSAGE = '${'ü'.repeat(30)}'; END $$`),
+    files('SELECT 2'),
+    { '2.sql': 'SELECT' },
+  ]) {
     const error = await db.fail(next, { id });
     expect(Buffer.byteLength(JSON.stringify(error))).toBeLessThanOrEqual(2_400);
     await db.obey(error);
@@ -230,7 +234,10 @@ describe('a printed statement', () => {
 
   test('says that it is for one database, and can be deployed there, one repair after another', async () => {
     const db = await shop();
-    const [early, failing] = [{ '015.sql': 'DELETE FROM orders' }, { '030.sql': 'SELECT 1/0' }];
+    const [early, failing] = [
+      { '015.sql': 'DELETE FROM orders' },
+      { '030.sql': 'DO $$ BEGIN RAISE insufficient_privilege; END $$' },
+    ];
     for (const [place, more] of [early, { ...early, ...failing }, failing].entries()) {
       const error = await db.fail({ ...SHOP, ...more });
       expect(error).toMatch(/only for this database.*#repair-one-stage/);
