@@ -16,7 +16,7 @@ import type { OutboxRow } from './message.ts';
 import { nesting } from './serialise.ts';
 
 /**
- * Throws `MessageRefused` if the relay could never publish the row.
+ * Throws `MessageRefused` if the relay could never publish the row, or not in its key's order.
  * @param known the destination's limits. Without them, the row must fit both SQS and EventBridge
  * @param isText the payload came from `textPayload`, so it may not be JSON
  */
@@ -25,6 +25,10 @@ export function refuseUndeliverable(
   known: DestinationLimits | undefined,
   isText: boolean,
 ): void {
+  if (known?.unordered && row.partitionKey !== null) {
+    const limit = `absent for ${row.destination}, which is not FIFO and keeps no order (use a FIFO queue or topic; if any order will do, remove the key, or set keyed: true on the destination)`;
+    throw new MessageRefused('partitionKey', limit, 'set');
+  }
   const plain = known?.format === 'plain';
   // Assuming SNS for an unknown destination would refuse messages that queues and buses carry.
   const types: (keyof typeof transports)[] = known

@@ -22,12 +22,13 @@ test('commands find the only schema that has Relaybox, and migrate does not sear
   expect(named.code).toBe(1);
   expect(named.stderr).toContain('relaybox migrate --schema absent');
 
-  const check = await run('migrate --check');
-  expect(check.code).toBe(1);
-  expect(check.stderr).toMatch(/schema own\. .*would make a second installation.*--schema own/);
-  const second = await run('migrate');
-  expect(second.code).toBe(0);
-  expect(second.stderr).toContain(`made a second installation in ${usual}`);
+  for (const command of ['migrate --check', 'migrate'])
+    expect(await run(command)).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/--schema own.*--start-empty/),
+    });
+  expect((await run('status')).stderr).toBe('Using the schema own.\n');
+  expect((await run('migrate --start-empty')).code).toBe(0);
   expect((await run('migrate')).stderr).toBe('');
   expect(await run('status')).toMatchObject({ code: 0, stderr: expect.stringContaining(`Using ${usual}.`) });
 });

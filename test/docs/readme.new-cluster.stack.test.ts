@@ -65,11 +65,13 @@ test('a mistyped name beside another database fails, and the error names that on
   expect(await databases()).toEqual([]);
 });
 
-test("an empty server fails a later deployment, until the error's option is set", async () => {
+test("an empty server fails a later deployment, until the error's options are set", async () => {
   const shop = await stackWith();
-  await expect(shop.migrate(2)).rejects.toThrow(/replaced the server.*migration.createDatabase to true/);
+  await expect(shop.migrate(2)).rejects.toThrow(
+    /replaced the server.*migration.createDatabase to true.*migration.startEmpty/,
+  );
   expect(await databases()).toEqual([]);
-  await (await stackWith(creating)).migrate(3);
+  await (await stackWith(withProp('migration: { createDatabase: true, startEmpty: true }'))).migrate(3);
   await shop.migrate(4);
   expect(await databases()).toEqual(['app']);
 });

@@ -11,9 +11,13 @@ export function trialWithFilter(app: App): RelayboxStack {
   const settings = readSettings(app.node);
   const topicName = `${settings.stackName}-announcements`;
   const arn = `arn:${Aws.PARTITION}:sns:${Aws.REGION}:${Aws.ACCOUNT_ID}:${topicName}`;
-  const announcements = { arn, format: 'plain', keyed: false, encryption: 'none' } as const;
+  const announcements = { arn, format: 'plain', keyed: true, encryption: 'none' } as const;
   const stack = new RelayboxStack(app, settings.stackName, {
-    settings: { ...settings, destinations: { announcements } },
+    settings: {
+      ...settings,
+      destinations: { announcements },
+      acceptedFindings: [{ check: 'order', reason: 'The key only fills an attribute' }],
+    },
   });
 
   const queue = new sqs.Queue(stack, 'European');

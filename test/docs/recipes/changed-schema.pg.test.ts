@@ -18,10 +18,9 @@ async function database() {
     const settings = readSettings({ RELAYBOX_DATABASE_URL: db.url, RELAYBOX_SCHEMA: schema });
     const context = () => lambdaContext({ timeoutSeconds: 900 });
     return {
-      /** Resolves to the migration's warnings. */
       async migrate(functionVersion: string, event = {}) {
         const handler = migrateFor(postgresAdmin)({ settings });
-        return (await handler(event, { ...context(), functionVersion })).warnings ?? [];
+        await handler(event, { ...context(), functionVersion });
       },
       receive: (id: string, partitionKey?: string) =>
         withTransaction(
@@ -34,32 +33,7 @@ async function database() {
   return { ...db, service, handled };
 }
 
-test.each([
-  ['changes', 'relaybox', 'billing_relaybox'],
-  ['is added', undefined, 'relaybox'],
-  ['is removed', 'relaybox', undefined],
-])('a later deployment warns once if its schema %s', async (_, from, to) => {
-  const { service } = await database();
-  await service(from).migrate('1');
-  expect(await service(to).migrate('2')).toEqual([
-    expect.stringMatching(
-      new RegExp(
-        `the schema ${from ?? 'public'}\\. .* in ${to ?? 'public'}.*tables\\.schema.*move-a-service`,
-      ),
-    ),
-  ]);
-  expect(await service(to).migrate('3')).toEqual([]);
-});
-
-test("another service's first deployment, and a migration by hand, get no warning", async () => {
-  const { service } = await database();
-  expect(await service('first').migrate('2')).toEqual([]);
-  expect(await service('second').migrate('1')).toEqual([]);
-  expect(await service('third').migrate('$LATEST')).toEqual([]);
-  expect(await service('fourth').migrate('2', { command: 'migrate' })).toEqual([]);
-});
-
-test('after such a deployment, the recipe brings the messages that were left behind', async () => {
+test('after a deployment with startEmpty, the recipe brings the messages that were left behind', async () => {
   const { service, pool, handled } = await database();
   const [before, after] = [service('relaybox'), service('billing_relaybox')];
   await before.migrate('1');
@@ -68,7 +42,7 @@ test('after such a deployment, the recipe brings the messages that were left beh
   await before.receive('in both', 'A1');
   await before.receive('behind it', 'A1');
   await before.receive('left');
-  await after.migrate('2');
+  await after.migrate('2', { startEmpty: true });
   await after.receive('in both', 'A1');
   await after.work();
 

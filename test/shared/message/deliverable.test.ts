@@ -77,3 +77,17 @@ test.each<DestinationLimits>([
   expect(bytes).toBeLessThanOrEqual(maxBytes);
   expect(bytes).toBeGreaterThan(maxBytes - 500);
 });
+
+describe('add, for a destination that keeps no order,', () => {
+  const unordered = { type: 'sqs', unordered: true } as const;
+
+  test('refuses a partition key, and does not print it', () => {
+    const refusal = () => add({ partitionKey: 'customer-7' }, unordered);
+    expect(refusal).toThrow(MessageRefused);
+    expect(refusal).toThrow(/^partitionKey .* absent for orders.*keyed: true.* but is set$/);
+  });
+
+  test('takes a message without one', () => {
+    expect(add({}, unordered).partitionKey).toBeNull();
+  });
+});

@@ -122,7 +122,7 @@ test.each<[string, RegExp, WorkerKind?]>([
   if (worker) await expect.soft(checkSchema(pool, names, needs[worker])).rejects.toThrow(named);
   expect.soft(await diagnosis('table', 'index')).toMatch(named);
   expect.soft((await admin.migrate({ dryRun: true })).pending.join()).toMatch(named);
-  await admin.migrate({});
+  await admin.migrate({ startEmpty: damage.startsWith('DROP TABLE') });
   expect(await dump()).toEqual(whole);
   expect(await diagnosis('table', 'index', 'sequence', 'unnumbered')).toBe('');
   await admin.check();
