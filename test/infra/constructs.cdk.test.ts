@@ -424,11 +424,11 @@ describe('grantProduce', () => {
     relaybox.grantProduce(fn, { maxConcurrency: 5, connections: 1 });
     const environment = environmentOf(Template.fromStack(stack), stack, fn);
     expect(parsed(environment['RELAYBOX_DESTINATION_LIMITS'])).toEqual({
-      small: { type: 'sqs', maxBytes: 262_144 },
-      late: { type: 'sqs', maxBytes: 2_048 },
-      plain: { type: 'sqs' },
-      theirs: { type: 'sqs', maxBytes: 1_024 },
-      unknown: { type: 'sqs' },
+      small: { type: 'sqs', unordered: true, maxBytes: 262_144 },
+      late: { type: 'sqs', unordered: true, maxBytes: 2_048 },
+      plain: { type: 'sqs', unordered: true },
+      theirs: { type: 'sqs', unordered: true, maxBytes: 1_024 },
+      unknown: { type: 'sqs', unordered: true },
     });
   });
 

@@ -57,7 +57,8 @@ function stackWith(options: Pick<QueueDestinationOptions, 'format'>): Stack {
 const inDefaultFormat = {
   RELAYBOX_DESTINATIONS:
     '{"q":{"type":"sqs","url":"https://sqs.eu-west-1.amazonaws.com/123456789012/q","fifo":false},"t":{"type":"sns","topicArn":"arn:aws:sns:eu-west-1:123456789012:t","fifo":false},"b":{"type":"eventbridge","bus":"arn:aws:events:eu-west-1:123456789012:event-bus/b"}}',
-  RELAYBOX_DESTINATION_LIMITS: '{"q":{"type":"sqs"},"t":{"type":"sns"},"b":{"type":"eventbridge"}}',
+  RELAYBOX_DESTINATION_LIMITS:
+    '{"q":{"type":"sqs","unordered":true},"t":{"type":"sns","unordered":true},"b":{"type":"eventbridge"}}',
 };
 
 test.each([{}, { format: 'relaybox' } as const])(

@@ -112,7 +112,10 @@ describe('a deployment', () => {
     }, LOGINS);
     const { RELAYBOX_LOGINS, ...others } = variables(`${LAST}Function`);
     expect(JSON.stringify(RELAYBOX_LOGINS)).toContain('staff');
-    expect(variables(`${FIRST}Function`)).toEqual(others);
+    expect(variables(`${FIRST}Function`)).toEqual({
+      ...others,
+      RELAYBOX_MIGRATION_VERSION: expect.anything(),
+    });
     const { Description, Environment, RecursiveLoop, ...same } = get(`${LAST}Function`).Properties;
     expect(get(`${FIRST}Function`).Properties).toMatchObject(same);
   });
