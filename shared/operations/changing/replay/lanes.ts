@@ -1,7 +1,7 @@
 import type { Deployment, Operations } from '../../port/port.ts';
 import { statusOf } from '../../reading/status.ts';
 import type { LaneName, LaneStatus } from '../../responses/index.ts';
-import { laneLabel, oneLine } from '../../wording/format.ts';
+import { laneInWords, laneLabel, oneLine, pauseInWords } from '../../wording/format.ts';
 import { isRetired } from '../../wording/lane-state.ts';
 
 /**
@@ -12,8 +12,8 @@ const MAX_LANES = 500;
 
 /** What a replay needs to know about the lanes of its messages. */
 export interface LaneFacts {
-  /** A warning, if no worker serves the lane any more. */
-  unserved(lane: LaneName): string | undefined;
+  /** A warning, if the lane is paused, or no worker serves it any more. */
+  heldUp(lane: LaneName): string | undefined;
   isPaused(lane: LaneName): boolean;
 }
 
@@ -24,17 +24,25 @@ export async function laneFactsOf(
 ): Promise<LaneFacts> {
   const distinct = new Map(lanes.map((lane) => [JSON.stringify(lane), lane]));
   const statuses = await statusOf(store, [...distinct.values()].slice(0, MAX_LANES), deployment);
-  const warnings = new Map(
-    statuses.filter(isRetired).map((status) => [JSON.stringify(status.lane), warningOf(status)]),
-  );
+  const warnings = new Map(statuses.map((status) => [JSON.stringify(status.lane), warningOf(status)]));
   const paused = new Set(statuses.filter(({ pause }) => pause).map(({ lane }) => JSON.stringify(lane)));
   return {
-    unserved: (lane) => warnings.get(JSON.stringify(lane)),
+    heldUp: (lane) => warnings.get(JSON.stringify(lane)),
     isPaused: (lane) => paused.has(JSON.stringify(lane)),
   };
 }
 
-function warningOf({ lane }: LaneStatus): string {
+function warningOf(status: LaneStatus): string | undefined {
+  const { lane, pause } = status;
+  const warnings = [
+    isRetired(status) && unservedWarning(lane),
+    pause &&
+      `The replayed messages wait until ${laneInWords(lane)} is resumed. It was paused ${pauseInWords(pause)}.`,
+  ];
+  return warnings.filter(Boolean).join(' ') || undefined;
+}
+
+function unservedWarning(lane: LaneName): string {
   const name = oneLine(laneLabel(lane), 200);
   const [missing, remedy] =
     lane.box === 'inbox'

@@ -48,9 +48,9 @@ export async function noticeOf(
   }
   if (keysWithLater.count > 0 || keysWithLater.more) warnings.push(laterText(keysWithLater));
   for (const query of page.queries) warnings.push(...(await reachWarnings(store, query)));
-  const unserved = new Set(changed.flatMap(({ heldUp }) => heldUp ?? []));
+  const holdUps = new Set(changed.flatMap(({ heldUp }) => heldUp ?? []));
   if (keyed && !page.isPaused()) warnings.unshift(PAUSE_FIRST);
-  return { messages, keysWithLater, warnings: [...warnings, ...unserved] };
+  return { messages, keysWithLater, warnings: [...warnings, ...holdUps] };
 }
 
 async function survey({ replays }: Operations, query: ReplayQuery) {

@@ -35,7 +35,7 @@ export async function replay(
   const changed: Changed[] = [];
   for (const one of candidates) {
     const { id, box, key, row } = one;
-    if (replayed.has(one)) changed.push({ id, box, ...defined({ heldUp: page.unserved(one) }) });
+    if (replayed.has(one)) changed.push({ id, box, ...defined({ heldUp: page.heldUp(one) }) });
     else {
       const reason = refusal(one, until) ?? (stopped.has(key) ? BEHIND : (change.reasons.get(one) ?? LOCKED));
       refused.push({ id, reason });

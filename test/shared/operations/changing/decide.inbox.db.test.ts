@@ -163,6 +163,13 @@ describe('discard', () => {
     expect(changed.map(({ id }) => id)).toEqual([free]);
     expect(refused).toEqual([{ id: stuck, reason: expect.stringContaining('try again') }]);
   });
+
+  it('leaves the head of a key whose follower is locked, so that the follower does not run', async () => {
+    const ids = await ingest({ partitionKey: 'k' }, { partitionKey: 'k' }, { partitionKey: 'l' });
+    const frozen = await db.hold('inbox', { id: ids[1] });
+    const answer = await ask({ command: 'discard', ids, ...why }).finally(() => frozen.release());
+    expect(answer).toMatchObject({ changed: [{ id: ids[2] }], refused: { length: 2 }, stoppedEarly: true });
+  });
 });
 
 describe('pause', () => {
