@@ -70,7 +70,7 @@ export function keyedBacklog(db: EngineDatabase, box: Box, random: () => number)
       deadline,
       signal: new AbortController().signal,
       telemetry: silent,
-      options: { ...relayDefaults, mode: 'scheduled', onFailedKey: 'skip' },
+      options: { ...relayDefaults, mode: 'scheduled', onFailedKey: () => 'skip' },
     });
   }
 
