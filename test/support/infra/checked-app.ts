@@ -58,7 +58,7 @@ export function synthProblems({ stack }: Pick<Parts, 'stack'>): string {
 }
 
 /** A user-defined inbox queue. */
-export function queue({ stack }: Parts, props: sqs.QueueProps = {}, maxReceiveCount = 5): sqs.Queue {
+export function queue({ stack }: Parts, props: sqs.QueueProps = {}, maxReceiveCount = 961): sqs.Queue {
   const fifo = props.fifo ? { fifo: true } : {};
   const dead = new sqs.Queue(stack, 'Dead', { retentionPeriod: Duration.days(14), ...fifo });
   return new sqs.Queue(stack, 'Incoming', {

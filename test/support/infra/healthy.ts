@@ -25,7 +25,13 @@ export function queue(over: Partial<QueueFacts> = {}): QueueFacts {
 export function deadLetterQueue(
   over: Partial<Exclude<QueueFacts['deadLetterQueue'], 'none' | undefined>> = {},
 ) {
-  return { id: 'App/IncomingDead', fifo: false, retentionSeconds: 14 * 86_400, maxReceiveCount: 5, ...over };
+  return {
+    id: 'App/IncomingDead',
+    fifo: false,
+    retentionSeconds: 14 * 86_400,
+    maxReceiveCount: 481,
+    ...over,
+  };
 }
 
 export function fn(over: Partial<FunctionFacts> = {}): FunctionFacts {

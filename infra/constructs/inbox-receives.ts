@@ -1,11 +1,11 @@
 import type * as sqs from 'aws-cdk-lib/aws-sqs';
 import { DAY } from '../checks/finding.ts';
-import { fifoInboxReceives, MIN_RECEIVES, QUEUE_DAYS } from '../checks/queues.ts';
+import { inboxReceives, MIN_RECEIVES, QUEUE_DAYS } from '../checks/queues.ts';
 import { queueFacts } from '../facts/queues.ts';
 import { Templates } from '../facts/template.ts';
 
 /**
- * Fits the receives of a FIFO inbox's new queue to the application's overrides. With a shorter retention, a day of receives
+ * Fits the receives of an inbox's new queue to the application's overrides. With a shorter retention, two days of receives
  * would let messages expire that five receives save as dead letters. Another count than ours stays, as does a raw override.
  */
 export function fitReceivesToOverrides(queue: sqs.Queue, ourCount: number): void {
@@ -16,7 +16,7 @@ export function fitReceivesToOverrides(queue: sqs.Queue, ourCount: number): void
       if (resource.redrivePolicy?.maxReceiveCount !== ourCount) return [];
       const { visibilitySeconds, retentionSeconds = 0 } = queueFacts(new Templates(queue), queue);
       const canWait = visibilitySeconds !== undefined && retentionSeconds >= QUEUE_DAYS * DAY;
-      const maxReceiveCount = canWait ? fifoInboxReceives(visibilitySeconds) : MIN_RECEIVES;
+      const maxReceiveCount = canWait ? inboxReceives(visibilitySeconds) : MIN_RECEIVES;
       resource.redrivePolicy = { ...resource.redrivePolicy, maxReceiveCount };
       return [];
     },

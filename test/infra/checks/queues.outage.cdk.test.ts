@@ -1,27 +1,28 @@
 import { Aspects, CfnParameter, Duration } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { Code } from 'aws-cdk-lib/aws-lambda';
-import type { CfnQueue, Queue } from 'aws-cdk-lib/aws-sqs';
+import type { CfnQueue } from 'aws-cdk-lib/aws-sqs';
 import { describe, expect, test } from 'vitest';
 import { inbox, part, queue, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
 
-test("only a FIFO inbox's new queue outlasts a day, as far as SQS allows", () => {
+test.each([false, true])("an inbox's new queue outlasts two days at any timeout, with fifo: %s", (fifo) => {
   const parts = part();
-  const ordered = [5, 30, 900].map((seconds) => ({
+  const inboxes = [5, 30, 900].map((seconds) => ({
     source: `sender${seconds}`,
-    fifo: true,
+    fifo,
     timeout: Duration.seconds(seconds),
   }));
-  const relaybox = relayboxIn(parts, { inboxes: [...ordered, { source: 'unordered' }] });
-  const consumer = relaybox.addConsumer('Audit', { code: Code.fromInline('//'), fifo: true });
-  const receives = [...relaybox.ingests, consumer].map(
-    (reader) => (reader.queue as Queue).deadLetterQueue?.maxReceiveCount,
-  );
-  expect(receives).toEqual([1_000, 481, 17, 5, 5]);
+  const relaybox = relayboxIn(parts, { inboxes });
+  const consumer = relaybox.addConsumer('Audit', { code: Code.fromInline('//'), fifo });
+  const settings = [...relaybox.ingests, consumer].map(({ queue }) => {
+    const { visibilityTimeout, redrivePolicy } = queue.node.defaultChild as CfnQueue;
+    return `${redrivePolicy.maxReceiveCount} × ${visibilityTimeout} s`;
+  });
+  expect(settings).toEqual(['961 × 180 s', '961 × 180 s', '33 × 5400 s', '5 × 180 s']);
   expect(synthProblems(parts)).not.toContain('receive-count');
 });
 
-describe("a team that changes a FIFO inbox's new queue", () => {
+describe.each([false, true])("a team that changes an inbox's new queue, with fifo: %s", (fifo) => {
   type Change = (resource: CfnQueue) => unknown;
   const raw = (name: string, value: unknown) => (resource: CfnQueue) =>
     resource.addPropertyOverride(name, value);
@@ -34,7 +35,7 @@ describe("a team that changes a FIFO inbox's new queue", () => {
 
   function synth(...changes: Change[]) {
     const parts = part();
-    const { ingests } = relayboxIn(parts, { inboxes: [{ source: 'shop', fifo: true }] });
+    const { ingests } = relayboxIn(parts, { inboxes: [{ source: 'shop', fifo }] });
     const resource = ingests[0]?.queue.node.defaultChild as CfnQueue;
     for (const change of changes) change(resource);
     const { Properties } = Template.fromStack(parts.stack).toJSON()['Resources'][
@@ -62,16 +63,16 @@ describe("a team that changes a FIFO inbox's new queue", () => {
     expect(synth(keepADay, copy).receives).toBe(5);
   });
 
-  test('gets the receives that last a day at its own visibility timeout', () => {
-    expect(synth(raw('VisibilityTimeout', 1_800))).toEqual({ receives: 49, problems: '' });
+  test('gets the receives that last two days at its own visibility timeout', () => {
+    expect(synth(raw('VisibilityTimeout', 1_800))).toEqual({ receives: 97, problems: '' });
   });
 
   test('keeps five receives if only the deployment knows the visibility timeout', () => {
     expect(synth(parameter('VisibilityTimeout')).receives).toBe(5);
   });
 
-  test.each<[string, Change, number | undefined]>([
-    ['overrides', raw('RedrivePolicy.maxReceiveCount', 481), 481],
+  test.each<[string, Change, number]>([
+    ['overrides', raw('RedrivePolicy.maxReceiveCount', 400), 400],
     ['edits', (resource) => Object.assign(resource.redrivePolicy, { maxReceiveCount: 30 }), 30],
     [
       'replaces',
@@ -79,33 +80,35 @@ describe("a team that changes a FIFO inbox's new queue", () => {
         Object.assign(resource, { redrivePolicy: { ...resource.redrivePolicy, maxReceiveCount: 40 } }),
       40,
     ],
-    ['removes', (resource) => Object.assign(resource, { redrivePolicy: undefined }), undefined],
   ])('keeps the redrive policy that it %s', (_, change, receives) => {
     expect(synth(keepADay, change).receives).toBe(receives);
   });
-
-  test('is warned if its own receives outlast its retention', () => {
-    const { problems } = synth(keepADay, raw('RedrivePolicy.maxReceiveCount', 481));
-    expect(problems).toMatch(/WARNING receive-count.*expires.*Duration.days\(7\)/s);
-  });
 });
 
-describe("a team's own FIFO inbox", () => {
-  function problems(receives: number, days: number): string {
+describe.each([false, true])("a team's own queue, with fifo: %s", (fifo) => {
+  function problems(receives: number, days: number, seconds = 180): string {
     const parts = part();
-    relayboxIn(parts, inbox(queue(parts, { fifo: true, retentionPeriod: Duration.days(days) }, receives)));
+    const times = { retentionPeriod: Duration.days(days), visibilityTimeout: Duration.seconds(seconds) };
+    const own = queue(parts, { ...(fifo && { fifo }), ...times }, receives);
+    relayboxIn(parts, { inboxes: [{ source: 'shop', queue: own, timeout: Duration.seconds(10) }] });
     return synthProblems(parts);
   }
-  const advice = 'set maxReceiveCount: 481, and give the queue retentionPeriod: Duration.days(7)';
+  const advice = 'set maxReceiveCount: 961, and give the queue retentionPeriod: Duration.days(7)';
 
-  test('gets a warning if it lasts less than an hour', () => {
-    expect(problems(20, 7)).toMatch(/WARNING receive-count.*overtake.*keep the queue's retention at 7 days/s);
-    expect(problems(21, 7)).toBe('');
+  test('gets a warning if it lasts less than two days', () => {
+    expect(problems(960, 7)).toMatch(/WARNING receive-count.*dead letters.*keep the queue's retention at 7/s);
+    expect(problems(961, 7)).toBe('');
   });
 
-  test('gets advice that covers its retention, and that passes every check', () => {
-    expect(problems(5, 1)).toContain(advice);
-    expect(problems(2, 1)).toContain(advice);
-    expect(problems(481, 7)).toBe('');
+  test('fails if a failing message would expire before its last receive has ended', () => {
+    expect(problems(480, 1)).toMatch(/FAIL receive-count.*expires/s);
+    expect(problems(479, 1)).not.toContain('FAIL');
+  });
+
+  test('gets advice that covers its retention and its visibility timeout', () => {
+    for (const receives of [2, 5, 480]) expect(problems(receives, 1)).toContain(advice);
+    expect(problems(1_000, 7, 60)).toContain(
+      '961, and give the queue visibilityTimeout: Duration.seconds(180).',
+    );
   });
 });
