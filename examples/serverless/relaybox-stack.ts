@@ -1,4 +1,4 @@
-import { App, CfnOutput, Stack } from 'aws-cdk-lib';
+import { Annotations, App, CfnOutput, Stack } from 'aws-cdk-lib';
 import { Secret } from 'aws-cdk-lib/aws-secretsmanager';
 import { Topic } from 'aws-cdk-lib/aws-sns';
 import { Queue } from 'aws-cdk-lib/aws-sqs';
@@ -18,6 +18,8 @@ const relaybox = new Relaybox(stack, 'Relaybox', {
   monitoring: { ...stack.node.tryGetContext('monitoring') },
   alarmTopic: new Topic(stack, 'Alarms', { enforceSSL: true }),
 });
+// Until you subscribe to the topic, no alarm reaches you.
+Annotations.of(stack).acknowledgeWarning('relaybox:no-alarm-subscriber', 'We subscribe in the AWS console');
 const functions = {
   Api: relaybox.addExternalFunction('Api', { kind: 'producer', maxConcurrency: 10, connections: 1 }),
   Invoices: relaybox.addExternalFunction('Invoices', { kind: 'consumer', maxConcurrency: 2, connections: 4 }),

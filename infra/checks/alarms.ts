@@ -1,5 +1,5 @@
 import type { DeploymentFacts, Role } from './facts.ts';
-import { pass, type Result, warning } from './finding.ts';
+import { fail, pass, type Result, warning } from './finding.ts';
 
 /** Lambda gives a line without a level, such as a metric line, the level INFO. */
 const ABOVE_INFO = ['WARN', 'ERROR', 'FATAL'];
@@ -33,7 +33,7 @@ function droppedMetrics({ monitored, functions }: DeploymentFacts): Result[] {
   return functions
     .filter(({ role, logLevel = 'INFO' }) => REPORTING.includes(role) && ABOVE_INFO.includes(logLevel))
     .map(({ id, logLevel }) =>
-      warning(
+      fail(
         id,
         `The function's ApplicationLogLevel is ${logLevel}, so Lambda drops the log lines that carry its metrics. An alarm without data stays silent`,
         'set the application log level to INFO, or remove it. To log less, remove it and set POWERTOOLS_LOG_LEVEL',

@@ -1,5 +1,5 @@
 /** Makes up for what LocalStack lacks. An emulator that has these features does the work twice, which is harmless. */
-import { Annotations, type Duration, Lazy, Stack } from 'aws-cdk-lib';
+import { type Duration, Lazy } from 'aws-cdk-lib';
 import { CfnRule, type CfnRuleProps } from 'aws-cdk-lib/aws-events';
 import * as lambda from 'aws-cdk-lib/aws-lambda';
 import type { CfnSchedule, Schedule } from 'aws-cdk-lib/aws-scheduler';
@@ -10,10 +10,7 @@ import type { Construct } from 'constructs';
 export function onEmulator(scope: Construct): boolean {
   const setting = String(scope.node.tryGetContext('relaybox:emulator') ?? '').trim();
   if (!['true', 'false', ''].includes(setting)) {
-    Annotations.of(Stack.of(scope)).addWarningV2(
-      'relaybox:emulator-setting',
-      `relaybox:emulator must be true or false, but is "${setting}". It counts as false.`,
-    );
+    throw new Error(`relaybox:emulator must be true or false, but is "${setting}".`);
   }
   return setting === 'true';
 }

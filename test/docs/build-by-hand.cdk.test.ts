@@ -23,7 +23,7 @@ function oneOfEach(): Template {
   const relaybox = new Relaybox(stack, 'Relaybox', {
     source: 'shop',
     database,
-    inboxes: [{ source: 'payments' }],
+    inboxes: [{ source: 'payments', messageTypes: ['order.placed'] }],
   });
   relaybox.addHandler('Handler', { messageType: 'order.placed', code });
   relaybox.addConsumer('Consumer', { consumer: 'emails', source: 'payments', code });

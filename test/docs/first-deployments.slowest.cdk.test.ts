@@ -94,7 +94,9 @@ test('the app takes an HTTP API, and producers of other repositories', () => {
     join(clone, 'infra/app.ts'),
     `new CfnOutput(stack, 'Policy', { value: ${external}.policy.managedPolicyArn });`,
   );
-  const template = synth({ 'relaybox:inboxes': [{ source: 'orders-service' }, { source: 'payments' }] });
+  const template = synth({
+    'relaybox:inboxes': [{ source: 'orders-service' }, { source: 'payments', messageTypes: ['paid'] }],
+  });
   template.hasResourceProperties('AWS::ApiGatewayV2::Route', { AuthorizationType: 'AWS_IAM' });
   template.hasOutput('Policy', {});
 });

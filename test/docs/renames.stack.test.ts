@@ -56,14 +56,20 @@ async function deploy(names: Names) {
     writer: rds.ClusterInstance.serverlessV2('Writer'),
     vpc: new ec2.Vpc(stack, 'Vpc'),
   });
-  const queue = new sqs.Queue(stack, 'Orders', { visibilityTimeout: Duration.minutes(3) });
+  const queue = new sqs.Queue(stack, 'Orders', {
+    visibilityTimeout: Duration.minutes(3),
+    deadLetterQueue: {
+      queue: new sqs.Queue(stack, 'Dead', { retentionPeriod: Duration.days(14) }),
+      maxReceiveCount: 961,
+    },
+  });
   const relaybox = new Relaybox(stack, 'Relaybox', {
     source: names.source,
     database: Database.fromCluster(cluster, { databaseName: 'app' }),
     tables: { schema: names.schema },
     logins: { tables: ['effects', 'refused'] },
     destinations: { orders: Destination.queue(queue, { keyed: false }) },
-    inboxes: [{ source: FIRST_NAME, queue }],
+    inboxes: [{ source: FIRST_NAME, queue, messageTypes: names.handles }],
     monitoring: false,
   });
   relaybox.addMigration('Tables', { folder: `${folder}/migrations` });

@@ -129,7 +129,7 @@ afterAll(async () => {
 });
 
 describe.each(Object.entries(outages))('if the database %s', (_, begin) => {
-  describe.each([20, 6 * 60, 23 * 60])('for %i minutes', (minutes) => {
+  describe.each([20, 6 * 60, 47 * 60])('for %i minutes', (minutes) => {
     test('a FIFO inbox handles every message once and in order, without an operator', async () => {
       const queue = new TimedQueue(fifo);
       await sendThroughOutage(queue, begin, minutes);
@@ -137,12 +137,10 @@ describe.each(Object.entries(outages))('if the database %s', (_, begin) => {
       expect(await handled()).toEqual(everything);
     });
 
-    test('a standard inbox loses and doubles nothing after its redrive', async () => {
+    test('a standard inbox handles every message once, without an operator', async () => {
       const queue = new TimedQueue(standard);
       await sendThroughOutage(queue, begin, minutes);
-      expect(queue.deadLetters).not.toEqual([]);
-      queue.redrive();
-      await pass(1, queue);
+      expect(queue.deadLetters).toEqual([]);
       const steps = await handled();
       for (const ofKey of Object.values(steps)) ofKey.sort();
       expect(steps).toEqual(everything);

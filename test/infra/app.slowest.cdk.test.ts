@@ -35,7 +35,7 @@ describe('the app', () => {
       'relaybox:logins': 'iam',
       'relaybox:monitoring': 'full',
       'relaybox:sweepMinutes': 15,
-      'relaybox:inboxes': [{ source: 'payments' }],
+      'relaybox:inboxes': [{ source: 'payments', messageTypes: ['paid'] }],
     });
     addSmallSystem(stack.relaybox);
     expect(() => Template.fromStack(stack)).not.toThrow();

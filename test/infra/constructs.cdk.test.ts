@@ -22,6 +22,8 @@ interface World {
   readonly database: Database;
 }
 
+const payments = { source: 'payments-service', messageTypes: ['order.placed', 'order.cancelled'] };
+
 function world(context: Record<string, unknown> = {}): World {
   const app = new App({ context: { 'aws:cdk:bundling-stacks': [], ...context } });
   const stack = new Stack(app, 'Orders');
@@ -206,13 +208,13 @@ describe('an inbox', () => {
     template.hasResourceProperties('AWS::Lambda::EventSourceMapping', {
       EventSourceArn: { 'Fn::GetAtt': [idOf(stack, incoming), 'Arn'] },
       FunctionResponseTypes: ['ReportBatchItemFailures'],
-      ScalingConfig: { MaximumConcurrency: 2 },
+      ScalingConfig: { MaximumConcurrency: 5 },
     });
   });
 
   it('gets a queue and a dead-letter queue by default', () => {
     const { stack, ...rest } = world();
-    const [ingest] = relayboxIn({ stack, ...rest }, { inboxes: [{ source: 'payments-service' }] }).ingests;
+    const [ingest] = relayboxIn({ stack, ...rest }, { inboxes: [payments] }).ingests;
     const template = Template.fromStack(stack);
     const queues = template.findResources('AWS::SQS::Queue');
     const dead = ingest?.deadLetterQueue as sqs.Queue;
@@ -220,7 +222,7 @@ describe('an inbox', () => {
       VisibilityTimeout: 180,
       RedrivePolicy: {
         deadLetterTargetArn: { 'Fn::GetAtt': [idOf(stack, dead), 'Arn'] },
-        maxReceiveCount: 5,
+        maxReceiveCount: 961,
       },
     });
     expect(queues[idOf(stack, dead)]?.['Properties']).toMatchObject({ MessageRetentionPeriod: 14 * 86_400 });
@@ -230,7 +232,7 @@ describe('an inbox', () => {
 describe('the migration', () => {
   it('runs after the database is reachable and before functions are updated', () => {
     const { stack, vpc, ...rest } = world();
-    const relaybox = relayboxIn({ stack, vpc, ...rest }, { inboxes: [{ source: 'payments-service' }] });
+    const relaybox = relayboxIn({ stack, vpc, ...rest }, { inboxes: [payments] });
     const handler = relaybox.addHandler('OrderPlaced', { messageType: 'order.placed', code: inline });
     const producer = functionIn({ stack, vpc, ...rest });
     relaybox.grantProduce(producer);
@@ -301,7 +303,7 @@ describe('a handler', () => {
     const { stack, ...rest } = world();
     const relaybox = relayboxIn(
       { stack, ...rest },
-      { inboxes: [{ source: 'payments-service' }, { source: 'payments-service', consumer: 'audit' }] },
+      { inboxes: [payments, { ...payments, consumer: 'audit' }] },
     );
     const [placed, cancelled] = ['order.placed', 'order.cancelled'].map((messageType) =>
       relaybox.addHandler(messageType, { messageType, code: inline }),
@@ -639,7 +641,7 @@ describe('Relaybox', () => {
     vi.stubEnv('CDK_VALIDATION', 'true');
     for (const context of [recommended.default, {}]) {
       const parts = world(context);
-      const relaybox = relayboxIn(parts, { inboxes: [{ source: 'payments-service' }] });
+      const relaybox = relayboxIn(parts, { inboxes: [payments] });
       relaybox.addHandler('OrderPlaced', { messageType: 'order.placed', code: inline });
       expect(() => Template.fromStack(parts.stack)).not.toThrow();
     }
@@ -647,7 +649,7 @@ describe('Relaybox', () => {
 
   it('makes the same template each time', () => {
     const templates = [world(), world()].map((parts) => {
-      const relaybox = relayboxIn(parts, { inboxes: [{ source: 'payments-service' }] });
+      const relaybox = relayboxIn(parts, { inboxes: [payments] });
       relaybox.addHandler('OrderPlaced', {
         messageType: 'order.placed',
         entry: 'examples/orders/invoice-on-order-placed.ts',

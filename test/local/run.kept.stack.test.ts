@@ -66,7 +66,7 @@ function synth(folder: string, otherUrl: string): void {
         databaseName: name,
       }),
       tables: name === 'lab' ? { schema: 'Lab Box', outboxTable: 'sent' } : {},
-      destinations: { events: Destination.queue(queue, { keyed: true }) },
+      destinations: { events: Destination.queue(queue, { keyed: name === 'lab' }) },
     });
     return stack;
   });

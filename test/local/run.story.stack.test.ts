@@ -6,9 +6,7 @@ import { createEmptyDatabase } from '../support/database.ts';
 import { appOf, laptop } from '../support/laptop.ts';
 
 const FILES = {
-  'app.mjs':
-    appOf(`const queue = new cdk.aws_sqs.Queue(stack, 'Orders', { visibilityTimeout: cdk.Duration.minutes(30) });
-    const relaybox = service({ destinations: { orders: Destination.queue(queue, { keyed: false }) }, inboxes: [{ source: 'shop', queue }] });
+  'app.mjs': appOf(`const relaybox = service({ destinations: { orders: Destination.inbox() } });
     relaybox.addHandler('SendBill', { messageType: 'order.placed', entry: 'bill.ts' });
     relaybox.grantProduce(fn(stack, 'Api', 'api.ts'))`),
   'api.ts': `import { withTransaction } from 'relaybox/postgres/lambda';

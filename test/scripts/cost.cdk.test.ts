@@ -20,7 +20,7 @@ function appWith(context: Record<string, unknown> = {}, add?: (relaybox: Relaybo
   return Template.fromStack(stack).toJSON()['Resources'];
 }
 
-const inbox = { 'relaybox:inboxes': [{ source: 'payments' }] };
+const inbox = { 'relaybox:inboxes': [{ source: 'payments', messageTypes: ['paid'] }] };
 const empty = appWith();
 const traced = appWith({ 'relaybox:tracing': true });
 const small = appWith(inbox, addSmallSystem);

@@ -1,6 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { App, aws_ec2 as ec2, aws_rds as rds, Stack, aws_sns as sns } from 'aws-cdk-lib';
+import { App, aws_ec2 as ec2, aws_rds as rds, Stack } from 'aws-cdk-lib';
 import { extract } from './guides.ts';
+import { alarmTopicIn } from './infra/alarm-topic.ts';
 
 /** Runs the README's block of CDK code in a new stack, whose cluster has no `defaultDatabaseName`. */
 export async function readmeStack(
@@ -25,6 +26,6 @@ export async function readmeStack(
     writer: rds.ClusterInstance.serverlessV2('Writer'),
     vpc: new ec2.Vpc(stack, 'Vpc'),
   });
-  write.call(stack, { cluster, alarmTopic: new sns.Topic(stack, 'Alarms') });
+  write.call(stack, { cluster, alarmTopic: alarmTopicIn(stack) });
   return { app, folder };
 }

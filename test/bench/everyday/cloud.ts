@@ -4,9 +4,10 @@ import type { VirtualClock } from './clock.ts';
 import { MODEL } from './model.ts';
 import type { FunctionName, Invoke } from './shop.ts';
 
-/** The construct's defaults for every queue. There is no batching window. */
+/** The construct's defaults for its queues. There is no batching window. */
 const BATCH_SIZE = 10;
 export const MAX_CONCURRENCY = 2;
+export const INGEST_INSTANCES = 5;
 const TIMEOUT_MS = 30_000;
 
 /** A message as a client sends it to SQS. */
@@ -125,7 +126,8 @@ export class Cloud {
   #function(name: FunctionName): Deployed {
     const known = this.#functions.get(name);
     if (known) return known;
-    const maxConcurrency = name === 'handler' ? this.#handlerConcurrency : MAX_CONCURRENCY;
+    const byDefault = name === 'ingest' ? INGEST_INSTANCES : MAX_CONCURRENCY;
+    const maxConcurrency = name === 'handler' ? this.#handlerConcurrency : byDefault;
     const allowed = Math.min(MODEL.firstInvocations, maxConcurrency);
     const fn = { idle: [], queue: [], maxConcurrency, allowed, triggered: 0, ramping: false };
     this.#functions.set(name, fn);

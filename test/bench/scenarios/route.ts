@@ -6,7 +6,7 @@ import { messageType } from '../contenders/handlers.ts';
 import { records } from '../contenders/inbox.ts';
 import { fillOutbox } from '../contenders/relay.ts';
 import { createSide, type Side } from '../contenders/route.ts';
-import { MAX_CONCURRENCY } from '../everyday/cloud.ts';
+import { INGEST_INSTANCES, MAX_CONCURRENCY } from '../everyday/cloud.ts';
 import { MODEL } from '../everyday/model.ts';
 import { DEFAULT_MB } from '../lambda.ts';
 import { ROUTE, type Speed, type StageRow, type StageSetup } from '../report.ts';
@@ -35,7 +35,7 @@ export const scenario: Scenario = async (bench) => {
   }
 
   function measureIngest(name: string, batchSize: number, types: readonly string[]): Promise<StageRow> {
-    const setup = { name, megabytes: DEFAULT_MB.ingest, instances: MAX_CONCURRENCY, batchSize };
+    const setup = { name, megabytes: DEFAULT_MB.ingest, instances: INGEST_INSTANCES, batchSize };
     return measure(setup, ingest(bench.size(5_000), batchSize, types), types);
   }
 

@@ -33,7 +33,7 @@ export async function deploy(trial: Trial): Promise<undefined> {
   };
   const script = 'tsc && npm run build && cdk deploy --require-approval never && osls deploy';
   const output = succeeded(await programs.run('sh', ['-c', script], env, folder));
-  must(!output.includes('Relaybox checked this deployment'), output);
+  must(!output.includes('relaybox:checks'), output);
 }
 
 export async function checkTemplate(trial: Trial): Promise<undefined> {

@@ -54,7 +54,7 @@ const depot = new Stack(app, 'Depot');
 const dead = new sqs.Queue(depot, 'DeadCrates', { retentionPeriod: Duration.days(14) });
 const queue = new sqs.Queue(depot, 'Crates', {
   visibilityTimeout: Duration.minutes(3),
-  deadLetterQueue: { queue: dead, maxReceiveCount: 5 },
+  deadLetterQueue: { queue: dead, maxReceiveCount: 961 },
 });
 const relaybox = new Relaybox(depot, 'Relaybox', {
   source: 'depot',

@@ -24,15 +24,13 @@ const onDeduplication = (found: string[]) => found.filter((each) => each.include
 test.each([
   ['that Relaybox creates', (inbox) => inbox],
   ["of the team's own", ({ stack }) => new sqs.Queue(stack, 'Own', { fifo: true })],
-])('a rule that targets a FIFO queue %s gets one warning', (_, queueOf) => {
+])('a rule that targets a FIFO queue %s fails once', (_, queueOf) => {
   expect(onDeduplication(withRuleTo(queueOf))).toEqual([
-    expect.stringMatching(
-      /^WARNING delivery · App\/Feed → .*standard queue.*contentBasedDeduplication = true/s,
-    ),
+    expect.stringMatching(/^FAIL delivery · App\/Feed → .*standard queue.*contentBasedDeduplication = true/s),
   ]);
 });
 
-test('the advised override ends the warning', () => {
+test('the advised override ends the failure', () => {
   const found = withRuleTo((queue) => {
     (queue.node.defaultChild as sqs.CfnQueue).contentBasedDeduplication = true;
     return queue;
@@ -41,6 +39,6 @@ test('the advised override ends the warning', () => {
 });
 
 test('the advice for order does not put a FIFO queue behind a bus', () => {
-  const advice = withRuleTo((inbox) => inbox).find((each) => each.startsWith('WARNING order'));
+  const advice = withRuleTo((inbox) => inbox).find((each) => each.startsWith('FAIL order'));
   expect(advice).toContain('replace the bus with a FIFO topic or a FIFO queue');
 });

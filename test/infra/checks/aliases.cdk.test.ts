@@ -8,7 +8,9 @@ import { problemsOf, service } from '../../support/infra/services.ts';
 const warm = { provisionedConcurrentExecutions: 2 };
 
 function warnings(change: (relaybox: Relaybox) => unknown): string[] {
-  return problemsOf('aliases', (app) => change(service(app, 'Shop', () => ({ inboxes: [{ source: 'a' }] }))));
+  return problemsOf('aliases', (app) =>
+    change(service(app, 'Shop', () => ({ inboxes: [{ source: 'shop' }] }))),
+  );
 }
 
 function api(stack: Stack, props: Partial<lambda.FunctionProps> = {}): lambda.Function {

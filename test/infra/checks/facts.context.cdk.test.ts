@@ -24,7 +24,7 @@ test('declared facts that break a rule fail the synth', () => {
   const queueFacts = { visibilitySeconds: 30, deadLetterQueue: false, retentionDays: 4, encryption: 'sqs' };
   const said = problemsWith({ 'relaybox:inboxes': [{ source, queueArn, queueFacts }] });
   expect(said).toContain('FAIL visibility');
-  expect(said).toContain('WARNING receive-count');
+  expect(said).toContain('FAIL receive-count');
 });
 
 test('a finding is accepted in the context', () => {

@@ -11,16 +11,6 @@ import { imported, inbox, part, relayboxIn, synthProblems } from '../../support/
 import { inline } from '../../support/infra/inline.ts';
 
 describe('facts that the synth cannot see', () => {
-  test('an order warning does not stop the synth', () => {
-    const parts = part();
-    relayboxIn(parts, {
-      destinations: { orders: Destination.queue(new sqs.Queue(parts.stack, 'Orders'), { keyed: true }) },
-    });
-    const said = synthProblems(parts);
-    expect(said).toContain('WARNING order · destination orders');
-    expect(said).not.toContain('Validation failed');
-  });
-
   test('imported resources are listed as unknown, each with its prop', () => {
     const parts = part();
     const vpc = imported(parts);
@@ -72,7 +62,7 @@ describe('facts that the synth cannot see', () => {
           queueFacts: {
             visibilityTimeout: Duration.minutes(3),
             retention: Duration.days(4),
-            deadLetterQueue: { maxReceiveCount: 5, retention: Duration.days(14), fifo: false },
+            deadLetterQueue: { maxReceiveCount: 961, retention: Duration.days(14), fifo: false },
             encryption: 'sqs',
           },
         },

@@ -12,7 +12,16 @@ const troubled = healthy({
       }),
     }),
   ],
-  destinations: [{ name: 'orders', transport: 'sqs', fifo: false, keyed: true }],
+  destinations: [
+    {
+      name: 'orders',
+      transport: 'eventbridge',
+      fifo: false,
+      keyed: false,
+      busEncryption: 'aws',
+      noSubscribers: true,
+    },
+  ],
 });
 
 describe('the report', () => {
@@ -24,16 +33,16 @@ describe('the report', () => {
 
   test('lists failures first, with values and fixes, and only counts passes', () => {
     expect(report(checkDeployment(troubled))).toMatchInlineSnapshot(`
-      "Relaybox checked this deployment: 1 fail, 1 unknown, 1 warning, 29 pass
+      "Relaybox checked this deployment: 1 fail, 1 unknown, 1 warning, 32 pass
         FAIL visibility · App/Incoming
           The visibility timeout is 60 s, shorter than 6 × the timeout of App/Relaybox/Ingest (60 s) = 360 s. SQS may redeliver a batch that is still being processed.
           Fix: set visibilityTimeout: Duration.seconds(360) on the queue, or lower the function's timeout to Duration.seconds(10).
         UNKNOWN receive-count · App/Incoming
           Could not determine maxReceiveCount. It must be at least 5.
           Fix: set inboxes: [{ …, queueFacts: { deadLetterQueue: { maxReceiveCount } } }].
-        WARNING order · destination orders
-          This destination does not preserve order, so its messages may arrive out of order even though they have partition keys.
-          Fix: use FIFO end to end, or make the handlers tolerate out-of-order messages. If the stack is already deployed, first read docs/guides/change-a-running-stack.md#switch-to-fifo."
+        WARNING destinations · destination orders
+          This app does not define a rule on the bus that matches the source "orders". Messages sent there will count as published, but nothing will receive them.
+          Fix: add one, or accept this finding if another app defines one."
     `);
   });
 

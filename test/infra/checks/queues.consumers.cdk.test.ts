@@ -112,7 +112,7 @@ describe('two functions on one queue', () => {
 });
 
 describe('two consumers', () => {
-  test('get a warning if they share a name', () => {
+  test('fail if they share a name', () => {
     const facts = healthy({
       consumers: [
         { function: 'App/A', consumer: '' },
@@ -120,10 +120,22 @@ describe('two consumers', () => {
       ],
     });
     expect(messageOf(facts, 'handlers', 'the default consumer')).toMatchInlineSnapshot(`
-      "  WARNING handlers · the default consumer
+      "  FAIL handlers · the default consumer
           2 functions share this consumer name: App/A, App/B. If two of these functions receive the same message, the second skips it as a duplicate.
-          Fix: give each function its own consumer name in addConsumer. If the stack is already deployed, first read docs/guides/change-a-running-stack.md#name-a-consumer-or-a-source."
+          Fix: give each function its own consumer name in addConsumer. If only one of them should handle each message, or your code sets their names, accept this finding instead. If the stack is already deployed, first read docs/guides/change-a-running-stack.md#name-a-consumer-or-a-source."
     `);
+  });
+
+  test.each([
+    ['orders', 'fail'],
+    [undefined, 'fail'],
+    ['billing', 'pass'],
+  ])('of one name, with the sources orders and %s: %s', (source, answer) => {
+    const consumers = [
+      { function: 'App/A', consumer: '', source: 'orders' },
+      { function: 'App/B', consumer: '', source },
+    ];
+    expect(findingOf(healthy({ consumers }), 'handlers', 'the default consumer').answer).toBe(answer);
   });
 
   test('pass with different names', () => {

@@ -3,7 +3,7 @@ import { Template } from 'aws-cdk-lib/assertions';
 import { Code } from 'aws-cdk-lib/aws-lambda';
 import type { CfnQueue } from 'aws-cdk-lib/aws-sqs';
 import { describe, expect, test } from 'vitest';
-import { inbox, part, queue, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
+import { part, queue, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
 
 test.each([false, true])("an inbox's new queue outlasts two days at any timeout, with fifo: %s", (fifo) => {
   const parts = part();
@@ -57,7 +57,7 @@ describe.each([false, true])("a team that changes an inbox's new queue, with fif
   });
 
   test('keeps five receives in a copy of the redrive policy, too', () => {
-    const deadLetterTargetArn = 'arn:aws:sqs:eu-central-1:111122223333:shared.fifo';
+    const deadLetterTargetArn = `arn:aws:sqs:eu-central-1:111122223333:shared${fifo ? '.fifo' : ''}`;
     const copy: Change = (resource) =>
       Object.assign(resource, { redrivePolicy: { ...resource.redrivePolicy, deadLetterTargetArn } });
     expect(synth(keepADay, copy).receives).toBe(5);

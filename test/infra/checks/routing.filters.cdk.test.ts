@@ -8,13 +8,13 @@ const byAmount = { amount: [{ numeric: ['>', 0] }] };
 const bySource = (...choices: unknown[]) => ({ 'relaybox-source': choices });
 
 test.each<[string, string, 'relaybox' | 'plain', Partial<sns.CfnSubscriptionProps>]>([
-  ['WARNING', 'a filter on attributes', 'relaybox', { filterPolicy }],
+  ['FAIL', 'a filter on attributes', 'relaybox', { filterPolicy }],
   ['PASS', 'a filter on attributes', 'plain', { filterPolicy }],
   ['PASS', 'a filter on the body', 'relaybox', { filterPolicy, filterPolicyScope: 'MessageBody' }],
   ['PASS', 'an empty filter', 'relaybox', { filterPolicy: {} }],
-  ['WARNING', 'a filter on our source', 'plain', { filterPolicy: bySource('orders') }],
+  ['FAIL', 'a filter on our source', 'plain', { filterPolicy: bySource('orders') }],
   [
-    'WARNING',
+    'FAIL',
     'a filter on the key',
     'plain',
     { filterPolicy: { 'relaybox-partition-key': [{ prefix: 'eu' }] } },
@@ -37,8 +37,8 @@ test.each<[string, string, 'relaybox' | 'plain', Partial<sns.CfnSubscriptionProp
     'plain',
     { filterPolicy: { $or: [bySource('orders'), filterPolicy] } },
   ],
-  ['WARNING', 'a range of numbers', 'plain', { filterPolicy: { ...filterPolicy, ...byAmount } }],
-  ['WARNING', 'a number in each branch', 'plain', { filterPolicy: { $or: [byAmount, { version: [1] }] } }],
+  ['FAIL', 'a range of numbers', 'plain', { filterPolicy: { ...filterPolicy, ...byAmount } }],
+  ['FAIL', 'a number in each branch', 'plain', { filterPolicy: { $or: [byAmount, { version: [1] }] } }],
   ['PASS', 'a number in one branch', 'plain', { filterPolicy: { $or: [byAmount, filterPolicy] } }],
   ['PASS', 'a number in the body', 'plain', { filterPolicy: byAmount, filterPolicyScope: 'MessageBody' }],
   ['PASS', 'a number or its digits', 'plain', { filterPolicy: { version: [1, '1'] } }],
@@ -67,7 +67,7 @@ test.each(['relaybox', 'plain'] as const)(
       return { destinations: { out: Destination.topic(topic, { format }) } };
     });
     expect(found.filter((each) => each.includes('filters ·'))).toEqual([
-      expect.stringMatching(/^WARNING.*App\/Billing.*filterPolicyWithMessageBody/s),
+      expect.stringMatching(/^FAIL.*App\/Billing.*filterPolicyWithMessageBody/s),
     ]);
   },
 );
@@ -84,7 +84,7 @@ test.each<[string, string, 'relaybox' | 'plain', object]>([
     'plain',
     { source: ['shop'], detail: { metadata: { relaybox: [{ exists: false }], partitionKey: ['a'] } } },
   ],
-  ['WARNING', 'a rule on the mark', 'plain', { source: ['shop'], detail: { metadata: { relaybox: ['1'] } } }],
+  ['FAIL', 'a rule on the mark', 'plain', { source: ['shop'], detail: { metadata: { relaybox: ['1'] } } }],
   [
     'WARNING',
     'a rule on _relaybox',
@@ -142,4 +142,20 @@ test('a rule for the default format is fine on a bus that gets both formats', ()
     return { source: 'shop', destinations };
   });
   expect(found.join()).not.toContain('No message matches');
+});
+
+test.each([
+  ['WARNING', ['com.example.shop']],
+  ['PASS', ['shop']],
+  ['PASS', [{ prefix: 'sh' }]],
+  ['PASS', undefined],
+])('%s for a bus of the service shop, whose only rule has the source %j', (answer, source) => {
+  const found = findings((stack) => {
+    const bus = new events.EventBus(stack, 'Out');
+    const targets = [{ id: 'queue', arn: 'arn:aws:sqs:us-east-1:111122223333:orders' }];
+    const eventPattern = { source, 'detail-type': ['order.placed'] };
+    new events.CfnRule(stack, 'Billing', { eventBusName: bus.eventBusName, eventPattern, targets });
+    return { source: 'shop', destinations: { out: Destination.eventBus(bus) } };
+  });
+  expect(answerOn(found, 'destinations · destination out')).toBe(answer);
 });

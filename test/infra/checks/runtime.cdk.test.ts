@@ -2,7 +2,7 @@ import { aws_lambda as lambda, Stack } from 'aws-cdk-lib';
 import { describe, expect, test } from 'vitest';
 import type { Relaybox } from '../../../infra/index.ts';
 import { inline as code } from '../../support/infra/inline.ts';
-import { problemsOf, service } from '../../support/infra/services.ts';
+import { failuresOf, problemsOf, service } from '../../support/infra/services.ts';
 
 const { NODEJS_18_X, NODEJS_20_X, NODEJS_22_X, PYTHON_3_13 } = lambda.Runtime;
 
@@ -10,14 +10,16 @@ function own(relaybox: Relaybox, id: string, runtime: lambda.Runtime): lambda.Fu
   return new lambda.Function(Stack.of(relaybox), id, { code, runtime, handler: 'index.handler' });
 }
 
-/** The subjects of a check's warnings. */
-function warned(check: string, change: (relaybox: Relaybox) => void): string[] {
-  return problemsOf(check, (app) => change(service(app, 'Shop'))).map((text) => text.split(/\s/)[3] ?? '');
+/** The functions whose runtime stops the synth. */
+function refused(change: (relaybox: Relaybox) => void): string[] {
+  return failuresOf('runtime', (app) => change(service(app, 'Shop'))).map(
+    (text) => text.split(/\s/)[3] ?? '',
+  );
 }
 
 describe('runtime', () => {
-  test('warns of each kind of function on a Node below 22', () => {
-    const found = warned('runtime', (relaybox) => {
+  test('fails for each kind of function on a Node below 22', () => {
+    const found = refused((relaybox) => {
       relaybox.addHandler('H', { messageType: 'a', function: own(relaybox, 'Handler', NODEJS_20_X) });
       relaybox.addConsumer('C', { source: 'a', function: own(relaybox, 'Consumer', NODEJS_18_X) });
       relaybox.grantProduce(own(relaybox, 'Api', NODEJS_20_X));
@@ -27,7 +29,7 @@ describe('runtime', () => {
   });
 
   test('accepts Node 22, another language and an imported function', () => {
-    const found = warned('runtime', (relaybox) => {
+    const found = refused((relaybox) => {
       relaybox.grantProduce(own(relaybox, 'Api', NODEJS_22_X));
       relaybox.grantProduce(own(relaybox, 'Python', PYTHON_3_13));
       relaybox.grantProduce(lambda.Function.fromFunctionName(relaybox, 'Theirs', 'theirs'));

@@ -69,8 +69,6 @@ test.each([undefined, 'false'])('a stack gets nothing for an emulator if the set
   expect(synthProblems({ stack })).not.toContain('relaybox:emulator');
 });
 
-test('a setting that is neither true nor false gives one warning', () => {
-  expect(
-    synthProblems({ stack: ownStack('yes') }).match(/must be true or false, but is "yes"/g),
-  ).toHaveLength(1);
+test('a setting that is neither true nor false is refused', () => {
+  expect(() => ownStack('yes')).toThrow('must be true or false, but is "yes"');
 });

@@ -39,7 +39,7 @@ function sideBySide(setup: Setup, { handlers = true } = {}) {
     source: 'orders',
     database: given.database ?? databaseIn(stack),
     destinations: { orders: Destination.queue(new sqs.Queue(stack, 'Orders'), { format: 'plain' }) },
-    inboxes: [{ source: 'payments' }],
+    inboxes: [{ source: 'payments', messageTypes: ['paid'] }],
     logins: false,
     ...given,
   });
@@ -90,6 +90,7 @@ function clusterIn(stack: Stack): rds.DatabaseCluster {
     engine: rds.DatabaseClusterEngine.auroraPostgres({ version: rds.AuroraPostgresEngineVersion.VER_16_6 }),
     vpc: new ec2.Vpc(stack, 'Vpc', { maxAzs: 2, natGateways: 1 }) as ec2.IVpc,
     writer: rds.ClusterInstance.serverlessV2('Writer'),
+    iamAuthentication: true,
   });
 }
 

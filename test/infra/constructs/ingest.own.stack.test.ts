@@ -57,6 +57,7 @@ describe('an inbox with a custom ingest function', () => {
     const { parts, relaybox, idOf, functions } = appWith([
       {
         source: 'legacy',
+        messageTypes: ['order.came'],
         ingest: { code: inline, environment: { RELAYBOX_INBOX_SOURCE: 'no', STAGE: 'test' } },
         timeout: Duration.seconds(40),
       },

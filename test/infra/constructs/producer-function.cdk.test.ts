@@ -1,6 +1,7 @@
-import { Duration, aws_kms as kms, type aws_lambda as lambda, aws_sns as sns } from 'aws-cdk-lib';
+import { Duration, aws_kms as kms, type aws_lambda as lambda } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { expect, test } from 'vitest';
+import { alarmTopicIn } from '../../support/infra/alarm-topic.ts';
 import { part, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
 import { findings } from '../../support/infra/findings.ts';
 import { inline as code } from '../../support/infra/inline.ts';
@@ -16,7 +17,7 @@ test("a producer has a handler's settings, its own login, and an alarm", () => {
     logRetention: 7,
     tracing: true,
     logEncryptionKey: new kms.Key(stack, 'Key'),
-    alarmTopic: new sns.Topic(stack, 'Alarms'),
+    alarmTopic: alarmTopicIn(stack),
     monitoring: {},
   });
   const fn = relaybox.addProducer('Api', { code, expectedConcurrency: 10 });

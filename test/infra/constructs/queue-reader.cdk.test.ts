@@ -1,9 +1,10 @@
-import { RemovalPolicy } from 'aws-cdk-lib';
+import { Duration, RemovalPolicy } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
-import { Code } from 'aws-cdk-lib/aws-lambda';
+import { Code, Function as Lambda, Runtime } from 'aws-cdk-lib/aws-lambda';
 import type { IQueue } from 'aws-cdk-lib/aws-sqs';
 import { describe, expect, test } from 'vitest';
 import { type Parts, part, queue, relayboxIn } from '../../support/infra/checked-app.ts';
+import { databaseIn } from '../../support/infra/findings.ts';
 
 const code = Code.fromInline('//');
 
@@ -27,5 +28,32 @@ describe.each<[string, Reader]>([
 
   test('are deleted if removalPolicy says so', () => {
     expect(policies({ removalPolicy: RemovalPolicy.DESTROY })).toEqual(Array(4).fill('Delete'));
+  });
+});
+
+test.each([
+  { on: 'a large database', maxConnections: 150, instances: 5, slots: 5 },
+  { on: 'a small database', maxConnections: 149, instances: 2, slots: 2 },
+  { on: 'a reservation', maxConnections: 150, reserved: 3, instances: 2, slots: 4 },
+  { on: 'your own reserved functions', maxConnections: 150, reserved: 3, own: true, instances: 2, slots: 4 },
+])('with $on, ingest has $instances instances and a consumer $slots slots', (setup) => {
+  const parts = part();
+  const size = setup.reserved ? { reservedConcurrentExecutions: setup.reserved } : {};
+  const basics = {
+    code,
+    runtime: Runtime.NODEJS_24_X,
+    handler: 'index.handler',
+    timeout: Duration.seconds(30),
+  };
+  const own = (id: string) => ({ function: new Lambda(parts.stack, id, { ...basics, ...size }) });
+  const relaybox = relayboxIn(parts, {
+    database: databaseIn(parts.stack, { maxConnections: setup.maxConnections }),
+    inboxes: [{ source: 'shop', ...(setup.own ? { ingest: own('Ingest') } : size) }],
+  });
+  const consumer = relaybox.addConsumer('Audit', setup.own ? own('Audit') : { code, ...size });
+  expect(consumer.connections).toBe(setup.slots);
+  Template.fromStack(parts.stack).hasResourceProperties('AWS::Lambda::EventSourceMapping', {
+    EventSourceArn: parts.stack.resolve(relaybox.ingests[0]?.queue.queueArn),
+    ScalingConfig: { MaximumConcurrency: setup.instances },
   });
 });

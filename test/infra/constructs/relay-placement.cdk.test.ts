@@ -54,7 +54,7 @@ test('each port that only the deployment knows gets its rule', () => {
 test.each([1, 5])('with %i groups of your own, the port is open within the limit of five', (count) => {
   const parts = part();
   const securityGroups = Array.from({ length: count }, (_, index) => closedGroup(parts, `Own${index}`));
-  const { relay } = withPorts(parts, [9092], { securityGroups });
+  const { relay } = withPorts(parts, [9092], { securityGroups, egress: 'provided' });
   expect(relay.function.connections.securityGroups).toHaveLength(Math.min(5, count + 1));
   expect(openPorts(parts, 'RelayFunction')).toEqual([9092]);
   expect(openPorts(parts, 'MaintainFunction')).toEqual(count === 5 ? [9092] : []);

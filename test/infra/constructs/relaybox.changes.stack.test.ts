@@ -43,7 +43,7 @@ function stackWith(change: Change): Resources {
 
 const set = (props: Partial<RelayboxProps>): Change => ({ props: () => props });
 const inboxes = (...all: Partial<InboxProps>[]) =>
-  set({ inboxes: all.map((each) => ({ source: 'payments', ...each })) });
+  set({ inboxes: all.map((each) => ({ source: 'payments', messageTypes: ['order.paid'], ...each })) });
 const variablesOf = (stack: Resources, fn: string) => propertiesOf(stack, fn).Environment.Variables;
 const policyOf = (stack: Resources, fn: string) =>
   JSON.stringify(propertiesOf(stack, `${propertiesOf(stack, fn).Role}DefaultPolicy`));
@@ -65,7 +65,12 @@ const CHANGES: { name: string; from?: Change; to: Change; logsIn?: true }[] = [
   { name: 'a prefix for the logins', from: passwords, to: set({ logins: { prefix: 'live' } }), logsIn: true },
   { name: 'one key for logs and logins', from: passwords, to: { props: oneKey }, logsIn: true },
   { name: 'the plain format and keys', to: { topic: { format: 'plain', keyed: true, onFailedKey: 'skip' } } },
-  { name: 'TLS', from: { database: () => ({ tls: false }) }, to: defaults, logsIn: true },
+  {
+    name: 'TLS',
+    from: { database: () => ({ tls: false, ca: undefined as never }) },
+    to: defaults,
+    logsIn: true,
+  },
   { name: 'tracing', to: set({ tracing: true }) },
   { name: 'sleep', to: set({ sleep: true }) },
   { name: 'a service name', to: set({ serviceName: 'shop' }) },

@@ -44,7 +44,7 @@ test('stages and nested stacks get distinct, legal queue names', () => {
   const app = new App();
   const stacks = ['Test', 'Live'].map((name) => new Stack(new Stage(app, name, { env }), 'Long'.repeat(20)));
   stacks.push(new NestedStack(new Stack(app, 'Parent'), 'Nested'));
-  for (const stack of stacks) relayboxIn(stack);
+  for (const [index, stack] of stacks.entries()) relayboxIn(stack, { tables: { schema: `own_${index}` } });
   const names = stacks.flatMap(queueNames);
   expect(new Set(names).size).toBe(3);
   for (const name of names) expect(name).toMatch(/^[\w-]{1,80}$/);

@@ -1,6 +1,6 @@
 import { rootCertificates } from 'node:tls';
 import { App, Duration, Fn, Stack, aws_secretsmanager as secretsmanager } from 'aws-cdk-lib';
-import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
+import { Template } from 'aws-cdk-lib/assertions';
 import { expect, test } from 'vitest';
 import { readSettings } from '../../../infra/context.ts';
 import { Database, Relaybox } from '../../../infra/index.ts';
@@ -47,10 +47,9 @@ test('a private key beside the certificate stays out of the template', () => {
   expect(databaseWith({ ca: both }).settings()).toMatchObject({ ca });
 });
 
-test('settings that have no effect are named', () => {
-  const annotations = Annotations.fromStack(stackWith({ tracing: 'false' }, { ca, tls: false }));
-  annotations.hasWarning('*', Match.stringLikeRegexp('`ca` has no effect'));
-  annotations.hasWarning('*', Match.stringLikeRegexp("`tracing` is the text 'false'"));
+test('settings that would have no effect are refused', () => {
+  expect(() => databaseWith({ ca, tls: false })).toThrow('`ca` has no effect');
+  expect(() => stackWith({ tracing: 'false' })).toThrow("`tracing` is the text 'false'");
 });
 
 test.each([
@@ -90,9 +89,6 @@ test('the app reads its settings as the AWS console shows them', () => {
   });
 });
 
-test("the ready-made app names an existing database's settings if it creates a new one", () => {
-  const warnings = (context: Record<string, unknown>) =>
-    Annotations.fromStack(theApp(context)).findWarning('*', Match.stringLikeRegexp('have no effect'));
-  expect(warnings({ 'relaybox:databaseHost': 'db.internal' })).toHaveLength(1);
-  expect(warnings({})).toEqual([]);
+test("the ready-made app refuses an existing database's settings if it creates a new one", () => {
+  expect(() => theApp({ 'relaybox:databaseHost': 'db.internal' })).toThrow('have no effect');
 });

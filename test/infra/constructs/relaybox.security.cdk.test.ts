@@ -27,9 +27,9 @@ describe('queues', () => {
 
   it('are created for wakes, and for inboxes and consumers without one', () => {
     expect(queues.map(([id]) => id.replace(/[0-9A-F]{8}$/, ''))).toEqual([
-      'RelayboxRelayWakeQueue',
       'RelayboxIngeststockserviceDeadLetterQueue',
       'RelayboxIngeststockserviceQueue',
+      'RelayboxRelayWakeQueue',
       'RelayboxOrderPlacedWakeQueue',
       'RelayboxRefundedWakeQueue',
       'RelayboxEmailsDeadLetterQueue',

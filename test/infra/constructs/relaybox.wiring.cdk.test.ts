@@ -16,6 +16,7 @@ import { Database, Destination, Engine, Relaybox } from '../../../infra/index.ts
 import { inboxWakers } from '../../../shared/lambda/runtime/wake.ts';
 import { readSettings, variables } from '../../../shared/lambda/settings/environment.ts';
 import { replaceWaker } from '../../../shared/publish/wake.ts';
+import { alarmTopicIn } from '../../support/infra/alarm-topic.ts';
 import { databaseIn, env, newStack } from '../../support/infra/findings.ts';
 import { inline as code } from '../../support/infra/inline.ts';
 import { statementsByRole } from '../../support/infra/secured-app.ts';
@@ -140,7 +141,7 @@ describe('a stack that uses most options', () => {
   });
 
   test('each kind of function reads only its own login, and the migration creates them all', () => {
-    const kinds = { Relay: 'relay', Maintain: 'maintain', Ingest: 'ingest', Both: 'handler' };
+    const kinds = { Ingest: 'ingest', Relay: 'relay', Maintain: 'maintain', Both: 'handler' };
     expect(JSON.parse(of('Migration')['RELAYBOX_LOGINS'] ?? '')).toEqual(
       Object.entries(kinds).map(([name, kind]) => ({
         for: [kind],
@@ -224,7 +225,7 @@ test.each(['essential', 'full'] as const)(
     const relaybox = new Relaybox(stack, 'Relaybox', {
       source: 'orders',
       monitoring,
-      alarmTopic: new sns.Topic(data, 'Alarms', { enforceSSL: true }),
+      alarmTopic: alarmTopicIn(data, { enforceSSL: true }),
       database: Database.fromSecret(secret, {
         databaseName: 'app',
         hostname: 'db',
@@ -232,7 +233,7 @@ test.each(['essential', 'full'] as const)(
         securityGroups,
         maxConnections: 500,
       }),
-      inboxes: [{ source: 'a', ingest: { function: fn('Ingest') } }],
+      inboxes: [{ source: 'a', messageTypes: ['a'], ingest: { function: fn('Ingest') } }],
     });
     relaybox.addHandler('H', { messageType: 'a', function: fn('Handler') });
     relaybox.addConsumer('C', { source: 'a', function: fn('Consumer') });

@@ -7,7 +7,9 @@ test("a passed function that keeps Lambda's 3 s by default gets a warning, which
   const parts = part();
   const props = { code, runtime: lambda.Runtime.NODEJS_24_X, handler: 'index.handler', vpc: parts.vpc };
   const own = (id: string, more = {}) => new lambda.Function(parts.stack, id, { ...props, ...more });
-  const relaybox = relayboxIn(parts, { inboxes: [{ source: 'a', ingest: { function: own('Ingest') } }] });
+  const relaybox = relayboxIn(parts, {
+    inboxes: [{ source: 'orders-service', ingest: { function: own('Ingest') } }],
+  });
   const handle = (id: string, more = {}) =>
     relaybox.addHandler(id, {
       messageType: id,
@@ -30,19 +32,22 @@ test("a passed function that keeps Lambda's 3 s by default gets a warning, which
   ).toEqual(['Consumer', 'Handler', 'Ingest']);
 });
 
-test('a durable function gets a warning wherever Relaybox triggers it, however it became one', () => {
+test('a durable function fails the synth wherever Relaybox triggers it, however it became one', () => {
   const parts = part();
   const durableConfig = { executionTimeout: Duration.minutes(10) };
   const props = { code, runtime: lambda.Runtime.NODEJS_24_X, handler: 'index.handler', vpc: parts.vpc };
   const own = (id: string) =>
     new lambda.Function(parts.stack, id, { ...props, timeout: Duration.seconds(30), durableConfig });
-  const relaybox = relayboxIn(parts, { inboxes: [{ source: 'a', ingest: { function: own('Ingest') } }] });
+  const relaybox = relayboxIn(parts, {
+    inboxes: [{ source: 'orders-service', ingest: { function: own('Ingest') } }],
+  });
   relaybox.addHandler('Handler', { messageType: 'a', function: own('Handler'), parallelism: 1 });
   relaybox.addConsumer('Consumer', { source: 'b', function: own('Consumer') });
   relaybox.grantProduce(own('Producer'));
   const relay = relaybox.relay.function.node.defaultChild as lambda.CfnFunction;
   relay.addPropertyOverride('DurableConfig', { ExecutionTimeout: 60 });
 
+  expect(synthProblems(parts)).toContain('Validation failed');
   expect(
     synthProblems(parts)
       .match(/\S+(?= is a durable function)/g)
@@ -69,8 +74,7 @@ test('a Web Function is refused as a handler, and grantProduce names the way tha
   expect(() => relaybox.addHandler('H', { messageType: 'a', function: web })).toThrow('is a Web Function');
 });
 
-test('code wins over an entry, with a warning', () => {
-  const parts = part();
-  relayboxIn(parts).addHandler('Paid', { messageType: 'paid', entry: 'nowhere.ts', code });
-  expect(synthProblems(parts)).toContain('uses `code` and ignores `entry`');
+test('code beside an entry is refused', () => {
+  const props = { messageType: 'paid', entry: 'nowhere.ts', code };
+  expect(() => relayboxIn(part()).addHandler('Paid', props)).toThrow('has `code` and `entry`');
 });

@@ -7,14 +7,10 @@ const newBus = (stack: Stack) => new eventsv2.CfnEventBus(stack, 'New', { name: 
 const NEW_ARN = 'arn:aws:events:eu-west-1:111111111111:event-busv2/events/a';
 
 test.each<[string, string, (stack: Stack) => string]>([
-  ['its attribute', 'WARNING', (stack) => newBus(stack).attrEventBusArn],
-  [
-    'another stack',
-    'WARNING',
-    (stack) => newBus(new Stack(stack.node.root, 'Buses', { env })).attrEventBusArn,
-  ],
-  ['Fn.getAtt', 'WARNING', (stack) => Fn.getAtt(newBus(stack).logicalId, 'EventBusArn').toString()],
-  ['a lazy value', 'WARNING', () => Lazy.string({ produce: () => NEW_ARN })],
+  ['its attribute', 'FAIL', (stack) => newBus(stack).attrEventBusArn],
+  ['another stack', 'FAIL', (stack) => newBus(new Stack(stack.node.root, 'Buses', { env })).attrEventBusArn],
+  ['Fn.getAtt', 'FAIL', (stack) => Fn.getAtt(newBus(stack).logicalId, 'EventBusArn').toString()],
+  ['a lazy value', 'FAIL', () => Lazy.string({ produce: () => NEW_ARN })],
   [
     'a parameter, which may be classic',
     'PASS',
@@ -26,5 +22,5 @@ test.each<[string, string, (stack: Stack) => string]>([
     return { destinations: { events: Destination.eventBus(bus) } };
   });
   expect(answerOn(found, 'destinations · destination events')).toBe(answer);
-  expect(found.join().includes('AWS::EventsV2')).toBe(answer === 'WARNING');
+  expect(found.join().includes('AWS::EventsV2')).toBe(answer === 'FAIL');
 });

@@ -1,8 +1,8 @@
 import { Annotations } from 'aws-cdk-lib';
 
-import { type ITopic, Topic } from 'aws-cdk-lib/aws-sns';
 import { describe, expect, it } from 'vitest';
 import type { Relaybox, RelayboxProps } from '../../../infra/index.ts';
+import { alarmTopicIn } from '../../support/infra/alarm-topic.ts';
 import { part, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
 import { secured } from '../../support/infra/secured-app.ts';
 import { existingDatabase, theApp } from '../../support/infra/the-app.ts';
@@ -76,7 +76,7 @@ describe('the warning about unrouted alarms', () => {
 
   it('does not appear with a topic, or without alarms', () => {
     const parts = part();
-    const alarmTopic = new Topic(parts.stack, 'Alarms') as ITopic;
+    const alarmTopic = alarmTopicIn(parts.stack);
     relayboxIn(parts, { monitoring: {}, alarmTopic });
     expect(synthProblems(parts)).toBe('');
     expect(said({ monitoring: { enabled: false } })).toBe('');

@@ -55,7 +55,14 @@ test.each<[string, (parts: Parts) => Partial<InboxProps>]>([
   ],
 ])('a quiet inbox on %s pages once for a record that keeps failing, and not for two retries', (_, props) => {
   const parts = part();
-  relayboxIn(parts, { monitoring, inboxes: [{ source: 'shop', id: 'Shop', ...props(parts) }] });
+  const acceptedFindings = [
+    { check: 'receive-count', reason: 'Some of these have no dead letters' } as const,
+  ];
+  relayboxIn(parts, {
+    monitoring,
+    acceptedFindings,
+    inboxes: [{ source: 'shop', id: 'Shop', ...props(parts) }],
+  });
   expect(pages(parts.stack, 90)).toEqual(['NotStored 10']);
   expect(pages(parts.stack, 6)).toEqual([]);
 });

@@ -21,6 +21,7 @@ import { describe, expect, it } from 'vitest';
 import { resourceCount } from '../../../infra/facts/template.ts';
 import { Destination, Relaybox, type RelayboxProps } from '../../../infra/index.ts';
 import { isInAlarm, pagesOf } from '../../support/infra/alarm-evaluator.ts';
+import { alarmTopicIn } from '../../support/infra/alarm-topic.ts';
 import { synthProblems } from '../../support/infra/checked-app.ts';
 import { databaseIn, env, newStack } from '../../support/infra/findings.ts';
 import { inline } from '../../support/infra/inline.ts';
@@ -28,7 +29,7 @@ import { alarmsOf, textOf } from '../../support/infra/monitoring-parts.ts';
 
 function service(given: (stack: Stack) => Partial<RelayboxProps> = () => ({})) {
   const stack = newStack();
-  const alarmTopic = new sns.Topic(stack, 'Alarms');
+  const alarmTopic = alarmTopicIn(stack);
   const props = { source: 'shop', database: databaseIn(stack), alarmTopic, ...given(stack) };
   const relaybox = new Relaybox(stack, 'Relaybox', { inboxes: [{ source: 'orders' }], ...props });
   return { stack, relaybox, props, alarmTopic, queue: relaybox.ingests[0].queue };
@@ -138,8 +139,12 @@ it('watches no imported topic, and none with an HTTP subscription anywhere in th
 
 it('a route that several constructs share notifies each of their topics once', () => {
   const { stack, props } = service((stack) => toTopics(new sns.Topic(stack, 'Out')));
-  new Relaybox(stack, 'SameTeam', props);
-  new Relaybox(stack, 'OtherTeam', { ...props, alarmTopic: new sns.Topic(stack, 'Theirs') });
+  new Relaybox(stack, 'SameTeam', { ...props, tables: { schema: 'same_team' } });
+  new Relaybox(stack, 'OtherTeam', {
+    ...props,
+    tables: { schema: 'other_team' },
+    alarmTopic: new sns.Topic(stack, 'Theirs'),
+  });
   const notified = undelivered(stack).flatMap(({ AlarmActions }) => AlarmActions);
   expect(deployed(notified, { Alarms: 'ours', Theirs: 'theirs' })).toEqual(['ours', 'theirs']);
 });

@@ -4,7 +4,7 @@ import { answerOn, databaseIn, findings } from '../../support/infra/findings.ts'
 import { addHandlers, addSmallSystem } from '../../support/infra/systems.ts';
 import { theApp } from '../../support/infra/the-app.ts';
 
-const inboxes = [{ source: 'payments' }];
+const inboxes = [{ source: 'payments', messageTypes: ['paid'] }];
 
 test('the ready app holds forty types in forty functions', () => {
   const stack = theApp({ 'relaybox:inboxes': inboxes, 'relaybox:instanceType': 'm7g.xlarge' });
@@ -40,7 +40,7 @@ test('beyond the limits, the findings give the figures', () => {
 test('a small system fits a database of 80 connections', () => {
   const found = findings(
     (stack) => ({
-      inboxes: [...inboxes, { source: 'stock' }],
+      inboxes: [...inboxes, { source: 'stock', messageTypes: ['counted'] }],
       database: databaseIn(stack, { maxConnections: 80 }),
     }),
     addSmallSystem,

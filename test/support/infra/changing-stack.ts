@@ -50,8 +50,8 @@ export function synthesise(change: Change, { port, ca }: { port: number; ca: str
     source: 'shop',
     database: Database.fromSecret(secret, { ...address, vpc, ...change.database?.(stack) }),
     tables: { schema: 'relaybox' },
-    destinations: { orders: Destination.topic(new sns.Topic(stack, 'Orders'), change.topic) },
-    inboxes: [{ source: 'payments' }],
+    destinations: { orders: Destination.topic(new sns.Topic(stack, 'Orders', { fifo: true }), change.topic) },
+    inboxes: [{ source: 'payments', messageTypes: ['order.paid'] }],
     ...change.props?.(stack),
   });
   relaybox.addHandler('Paid', { messageType: 'order.paid', code, ...change.handler });

@@ -39,7 +39,7 @@ export function relayboxIn(parts: Parts, over: Partial<RelayboxProps> = {}): Rel
     source: 'orders-service',
     database: parts.database,
     logins: false,
-    inboxes: [{ source: 'payments-service' }],
+    inboxes: [{ source: 'payments-service', messageTypes: ['order.placed'] }],
     monitoring: { enabled: false },
     ...over,
   });

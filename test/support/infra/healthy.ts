@@ -124,7 +124,7 @@ export function healthy(over: Partial<DeploymentFacts> = {}): DeploymentFacts {
     schedules: [sweep()],
     inboxes: [inbox()],
     handlers: [{ function: handler.id, consumer: '', messageType: 'order.placed' }],
-    consumers: [{ function: consumer.id, consumer: 'emails', hasSource: true }],
+    consumers: [{ function: consumer.id, consumer: 'emails', source: 'orders' }],
     receiptRetentionDays: 30,
     stack: { id: 'App', resources: 100 },
     owner: { id: 'App/Relaybox', source: 'orders', serviceName: 'orders' },

@@ -33,7 +33,7 @@ export function onPausingCluster(change: Partial<RelayboxProps> = {}) {
     source: 'orders-service',
     database: Database.fromCluster(cluster, { databaseName: 'app' }),
     logins: false,
-    inboxes: [{ source: 'payments' }],
+    inboxes: [{ source: 'payments', messageTypes: ['paid'] }],
     sleep: true,
     ...change,
   });

@@ -40,7 +40,10 @@ export function secured(change: Partial<RelayboxProps> = {}, database: { readonl
       orders: Destination.queue(new sqs.Queue(stack, 'OrdersQueue', { enforceSSL: true })),
       events: Destination.eventBus(bus),
     },
-    inboxes: [{ source: 'payments-service', queue: incoming }, { source: 'stock-service' }],
+    inboxes: [
+      { source: 'payments-service', queue: incoming, messageTypes: ['refunded'] },
+      { source: 'stock-service', messageTypes: ['order.placed'] },
+    ],
     alarmTopic: new sns.Topic(stack, 'Alarms', { enforceSSL: true }),
     ...change,
   });
@@ -55,6 +58,7 @@ export function secured(change: Partial<RelayboxProps> = {}, database: { readonl
     vpc,
     allowAllOutbound: false,
   });
+  producer.connections.allowToAnyIpv4(ec2.Port.HTTPS);
   relaybox.grantProduce(producer);
   return { stack, relaybox, producer, template: () => Template.fromStack(stack) };
 }

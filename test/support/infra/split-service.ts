@@ -121,7 +121,7 @@ export function splitService(
     database,
     ...props,
     destinations,
-    inboxes: [{ source: 'payments' }],
+    inboxes: [{ source: 'payments', messageTypes: ['paid'] }],
     ...placement,
   });
   // The CDK writes the policy of another account's queue or topic, but not that of a bus.

@@ -118,12 +118,12 @@ test('a warning goes only to the function whose bundle it is about', () => {
     'package.json': '{"type":"module","sideEffects":false}',
     'setup.ts': 'globalThis.isSetUp = true;',
     'good.ts': 'export const handler = () => 1;',
-    'bad.ts': "import './setup.ts'; export const other = () => 1;",
+    'bad.ts': "import './setup.ts'; export const handler = () => 1;",
   });
   const stack = new Stack(newApp(), 'Shop');
   for (const entry of ['good.ts', 'bad.ts']) add(stack, [entry]);
   const warned = Annotations.fromStack(stack).findWarning('*', Match.stringLikeRegexp('relaybox:'));
-  expect(warned.map(({ id }) => id)).toEqual(['/Shop/badts/Resource', '/Shop/badts/Resource']);
+  expect(warned.map(({ id }) => id)).toEqual(['/Shop/badts/Resource']);
 });
 
 test('a broken entry is named, and no other', () => {

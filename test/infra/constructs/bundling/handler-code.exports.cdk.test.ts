@@ -1,12 +1,10 @@
 import { writeFileSync } from 'node:fs';
-import { Annotations, App, aws_lambda as lambda, Stack } from 'aws-cdk-lib';
+import { App, aws_lambda as lambda, Stack } from 'aws-cdk-lib';
 import { expect, test } from 'vitest';
 import { type HandlerBundling, handlerCode } from '../../../../infra/index.ts';
-import { synthWarnings } from '../../../../local/assembly/warnings.ts';
 import { part, relayboxIn } from '../../../support/infra/checked-app.ts';
 import { scratchFolder } from '../../../support/scratch.ts';
 
-const ID = 'relaybox:no-handler-export';
 const MISNAMED = 'export const writeInvoice = async () => {};';
 
 function entryWith(code: string, name = 'entry.ts'): string {
@@ -21,29 +19,38 @@ function functionOf(entry: string, handler = 'index.handler', bundling: HandlerB
   return new lambda.Function(new Stack(new App(), 'Shop'), 'Invoice', props);
 }
 
-const warningsOf = ({ stack }: { stack: Stack }) =>
-  synthWarnings((stack.node.root as App).synth().directory).filter((text) => text.includes(ID));
+/** The lines of the synth's error that name a missing export. */
+function errorsOf({ stack }: { stack: Stack }): string[] {
+  try {
+    (stack.node.root as App).synth();
+    return [];
+  } catch (error) {
+    const lines = String(error).match(/.*has no export named.*/g);
+    if (lines === null) throw error;
+    return lines;
+  }
+}
 
-test('the synth warns of each handler and consumer whose entry exports no handler', () => {
+test('the synth fails for each handler and consumer whose entry exports no handler', () => {
   const parts = part();
   const relaybox = relayboxIn(parts);
   const entry = entryWith(MISNAMED);
   relaybox.addHandler('Invoice', { messageType: 'invoice.due', entry });
   relaybox.addConsumer('Audit', { consumer: 'audit', source: 'shop', entry });
-  const warning = expect.stringContaining('entry.ts has no export named "handler". It exports writeInvoice.');
-  expect(warningsOf(parts)).toEqual([warning, warning]);
+  const error = expect.stringContaining('entry.ts has no export named "handler". It exports writeInvoice.');
+  expect(errorsOf(parts)).toEqual([error, error]);
 });
 
 test('a function of your own is checked for the export that it names', () => {
   const entry = entryWith(MISNAMED);
-  expect(warningsOf(functionOf(entry, 'index.main'))).toEqual([expect.stringContaining('named "main"')]);
-  expect(warningsOf(functionOf(entry, 'index.writeInvoice'))).toEqual([]);
-  expect(warningsOf(functionOf(entry, '/opt/nodejs/wrapper.handler'))).toEqual([]);
+  expect(errorsOf(functionOf(entry, 'index.main'))).toEqual([expect.stringContaining('named "main"')]);
+  expect(errorsOf(functionOf(entry, 'index.writeInvoice'))).toEqual([]);
+  expect(errorsOf(functionOf(entry, '/opt/nodejs/wrapper.handler'))).toEqual([]);
 });
 
-test('a forgotten export gets the warning', () => {
+test('a forgotten export fails the synth', () => {
   const fn = functionOf(entryWith('const handler = async () => {};'));
-  expect(warningsOf(fn)).toEqual([expect.stringContaining('It exports nothing')]);
+  expect(errorsOf(fn)).toEqual([expect.stringContaining('It exports nothing')]);
 });
 
 test.each([
@@ -54,10 +61,10 @@ test.each([
   'const handler = async () => {};\r\nexport default handler;\r\n',
   'const charge: Handler = sqsConsumer({}, () => {})\nexport default charge',
   'async function main() {}\nexport default main;',
-])('a function as the default export gets the warning: %j', (code) => {
+])('a function as the default export fails the synth: %j', (code) => {
   const entry = entryWith(code);
-  expect(warningsOf(functionOf(entry))).toEqual([expect.stringContaining('It exports default')]);
-  expect(warningsOf(functionOf(entry, 'index.default'))).toEqual([]);
+  expect(errorsOf(functionOf(entry))).toEqual([expect.stringContaining('It exports default')]);
+  expect(errorsOf(functionOf(entry, 'index.default'))).toEqual([]);
 });
 
 test.each<[string, string, string, HandlerBundling?]>([
@@ -77,18 +84,12 @@ test.each<[string, string, string, HandlerBundling?]>([
     { externalModules: ['layer'], minify: false },
   ],
   ['an export in the banner', 'entry.ts', MISNAMED, { banner: "export { handler } from 'layer';" }],
-])('%s gets no warning', (_, name, code, bundling) => {
-  expect(warningsOf(functionOf(entryWith(code, name), 'index.handler', bundling))).toEqual([]);
+])('%s passes', (_, name, code, bundling) => {
+  expect(errorsOf(functionOf(entryWith(code, name), 'index.handler', bundling))).toEqual([]);
 });
 
-test('an override that names the export gets no warning', () => {
+test('an override that names the export passes', () => {
   const fn = functionOf(entryWith(MISNAMED));
   (fn.node.defaultChild as lambda.CfnFunction).addPropertyOverride('Handler', 'index.writeInvoice');
-  expect(warningsOf(fn)).toEqual([]);
-});
-
-test('the warning can be acknowledged', () => {
-  const fn = functionOf(entryWith(MISNAMED));
-  Annotations.of(fn).acknowledgeWarning(ID);
-  expect(warningsOf(fn)).toEqual([]);
+  expect(errorsOf(fn)).toEqual([]);
 });

@@ -1,16 +1,17 @@
 import { rootCertificates } from 'node:tls';
 import { App, aws_kms as kms, Stack, aws_secretsmanager as secrets } from 'aws-cdk-lib';
-import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
+import { Template } from 'aws-cdk-lib/assertions';
 import { expect, test } from 'vitest';
 import { Database, Relaybox, type SecretDatabaseOptions } from '../../../../infra/index.ts';
 
+const [ca = ''] = rootCertificates;
 const POOLER = 'aws-0-eu-central-1.pooler.supabase.com';
 const supabase = { hostname: POOLER, port: 6543, proxy: true, migrationPort: 5432 };
 
 function deploy(options: Omit<SecretDatabaseOptions, 'databaseName'>) {
   const stack = new Stack(new App({ context: { 'aws:cdk:bundling-stacks': [] } }), 'Shop');
   const secret = secrets.Secret.fromSecretNameV2(stack, 'Url', 'url');
-  const database = Database.fromSecret(secret, { databaseName: 'app', maxConnections: 200, ...options });
+  const database = Database.fromSecret(secret, { databaseName: 'app', maxConnections: 200, ca, ...options });
   const logins = { prefix: 'shop', encryptionKey: new kms.Key(stack, 'Key') };
   const relaybox = new Relaybox(stack, 'Relaybox', { source: 'shop', database, logins });
   const settings = (role: 'migrate' | 'maintain' | 'producer') =>
@@ -64,12 +65,9 @@ test("a migration on Supabase's direct host names the project for the functions"
   expect(policiesWith('secretsmanager:PutSecretValue')).toEqual([]);
 });
 
-test.each([
-  [supabase, 1],
-  [{ hostname: 'db.ref.supabase.co' }, 1],
-  [{ ...supabase, ca: rootCertificates[0] }, 0],
-  [{ hostname: 'ep-1.neon.tech' }, 0],
-])('Supabase without its root certificate is warned of (%#)', (options, count) => {
-  const warnings = Annotations.fromStack(deploy(options).stack);
-  expect(warnings.findWarning('*', Match.stringLikeRegexp('relaybox:ca-missing'))).toHaveLength(count);
+test('only Supabase is refused without its root certificate', () => {
+  const without = (hostname: string) => () => deploy({ hostname, ca: undefined as never });
+  expect(without(POOLER)).toThrow('pass its text as `ca`');
+  expect(without('db.ref.supabase.co')).toThrow('pass its text as `ca`');
+  expect(without('ep-1.neon.tech')).not.toThrow();
 });

@@ -183,12 +183,12 @@ describe('the synth warns, and does not fail,', () => {
   test('if the database has IAM authentication off', () => {
     const { stack, database } = proxyBefore(instance(false));
     relayboxOn(stack, database);
-    expect(synthProblems({ stack })).toMatch(/WARNING delivery.*\n.*IAM authentication is off/);
+    expect(synthProblems({ stack })).toMatch(/FAIL delivery.*\n.*IAM authentication is off/);
   });
 
   test('if the logins have passwords', () => {
     const { stack, database } = proxyBefore(cluster);
     relayboxOn(stack, database, { logins: {} });
-    expect(synthProblems({ stack })).toMatch(/WARNING delivery.*\n.*log in with a password/);
+    expect(synthProblems({ stack })).toMatch(/FAIL delivery.*\n.*log in with a password/);
   });
 });

@@ -2,11 +2,13 @@ import { describe, expect, test, vi } from 'vitest';
 import { Deadline } from '../../../../shared/core/deadline.ts';
 import { consumeRecords } from '../../../../shared/inbox/sqs/consume.ts';
 import { ingest as store } from '../../../../shared/inbox/sqs/ingest.ts';
+import { reread } from '../../../../shared/inbox/sqs/reread.ts';
 import { sqsConsumerFor } from '../../../../shared/lambda/functions/sqs-consumer.ts';
 import type { Mapping } from '../../../../shared/message/envelope/mapping.ts';
 import type { SqsRecord } from '../../../../shared/message/envelope/record.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
 import { receivingFunctions, recordOf } from '../../../support/engine/receiving.ts';
+import { LONG_MS } from '../../../support/patience.ts';
 import { recorder } from '../../../support/recorder.ts';
 
 const { db, settings, ingest, handle, consume } = await receivingFunctions();
@@ -45,6 +47,47 @@ describe('one id from two senders is two messages', () => {
     await ingest(event, options);
     expect(idsOf(await handle('t')).sort()).toEqual(ids);
     expect(idsOf((await consume(event, { ...options, source: 'partner' })).seen).sort()).toEqual(ids);
+  });
+});
+
+describe('a type that the inbox does not list', () => {
+  const hasHandler = (type: string) => type !== 'viewed';
+  const listing = (...messageTypes: string[]) =>
+    ({
+      store: db.inbox,
+      consumer: '',
+      source: 'partner',
+      messageTypes,
+      hasHandler,
+      leaseMs: LONG_MS,
+    }) as const;
+  const stored = async () => (await db.rows('inbox')).map((row) => `${row.message_type} ${row.state}`).sort();
+  const requeue = () => db.update('inbox', { state: 0, processed_at_utc: null }, { state: 3 });
+
+  test('is dropped if it has no handler', async () => {
+    await store([cloudEvent({ type: 'viewed' })], listing('placed'));
+    expect(await stored()).toEqual([]);
+  });
+
+  test('is kept as unreadable if it has a handler, and runs only after a listing and a requeue', async () => {
+    const refund = cloudEvent({ type: 'refund' });
+    expect(await store([refund], listing('placed'))).toEqual({ batchItemFailures: [] });
+    await requeue();
+    await reread(listing('placed'));
+    expect(await db.rows('inbox')).toMatchObject([
+      { message_type: 'relaybox.unreadable', state: 3, last_error: expect.stringContaining('messageTypes') },
+    ]);
+
+    await requeue();
+    await reread(listing('placed', 'refund'));
+    await store([refund], listing('placed', 'refund'));
+    expect(idsOf(await handle('refund'))).toEqual(['1']);
+  });
+
+  test("keeps the whole record if a mapping makes it one of the record's messages", async () => {
+    const mapping: Mapping = () => ['placed', 'refund'].map((id) => ({ id, messageType: id, payload: 1 }));
+    await store([recordOf('both')], { ...listing('placed'), mapping });
+    expect(await stored()).toEqual(['relaybox.unreadable 3']);
   });
 });
 
