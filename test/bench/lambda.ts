@@ -4,6 +4,12 @@ const WHOLE_CORE_MB = 1_769;
 /** The construct's default memory for each function. */
 export const DEFAULT_MB = { producer: 512, relay: 512, ingest: 256, handler: 512 } as const;
 
+/** How many instances the construct gives a backlog by default. The relay wakes no further ones. */
+export const DEFAULT_INSTANCES = { relay: 1, ingest: 5, handler: 2 } as const;
+
+/** The records that the construct lets an `sqsConsumer` handle at once. */
+export const CONSUMER_SLOTS = 5;
+
 export function coreShare(megabytes: number): number {
   return megabytes / WHOLE_CORE_MB;
 }

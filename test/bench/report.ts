@@ -6,7 +6,9 @@ export const tables = {
   handling: 'Messages a second',
   publishing: 'Messages a second',
   producing: 'Transactions a second',
+  moves: 'Milliseconds',
   costs: 'Measured',
+  synth: 'Seconds of CPU time',
 } as const;
 
 export type Table = keyof typeof tables;

@@ -38,6 +38,8 @@ export interface Side {
 export interface Stack {
   readonly endpoint: string;
   readonly messageTypes: readonly string[];
+  /** Whether the relay's destination is a FIFO queue. */
+  readonly fifo: boolean;
 }
 
 export async function createSide(
@@ -76,10 +78,12 @@ async function bundleAsDeployed(stage: Stage, folder: string): Promise<void> {
 }
 
 /** Each type has a handler function of its own. A lease must outlast the runtime's long timeout. */
-function variablesOf(url: string, { endpoint, messageTypes }: Stack): Record<string, string> {
+function variablesOf(url: string, { endpoint, messageTypes, fifo }: Stack): Record<string, string> {
   const queues = messageTypes.map((type) => [type, `${endpoint}/000000000000/${type}`]);
+  const orders = { type: 'sqs', url: `${endpoint}/000000000000/orders${fifo ? '.fifo' : ''}` };
   return {
     ...environment(url, 'inboxHandler', messageTypes, endpoint),
+    RELAYBOX_DESTINATIONS: JSON.stringify({ orders }),
     RELAYBOX_INBOX_WAKE_QUEUE_URLS: JSON.stringify(Object.fromEntries(queues)),
     RELAYBOX_MESSAGE_LEASE_SECONDS: '310',
   };

@@ -1,13 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import { SQSClient } from '@aws-sdk/client-sqs';
+import { DEFAULT_INSTANCES } from '../lambda.ts';
 import type { VirtualClock } from './clock.ts';
 import { MODEL } from './model.ts';
 import type { FunctionName, Invoke } from './shop.ts';
 
-/** The construct's defaults for its queues. There is no batching window. */
+/** The construct's defaults for a queue. There is no batching window. */
 const BATCH_SIZE = 10;
-export const MAX_CONCURRENCY = 2;
-export const INGEST_INSTANCES = 5;
+const MAX_CONCURRENCY = 2;
 const TIMEOUT_MS = 30_000;
 
 /** A message as a client sends it to SQS. */
@@ -46,12 +46,12 @@ export class Cloud {
   readonly #clock: VirtualClock;
   readonly #start: (name: FunctionName) => Invoke;
   readonly #functions = new Map<FunctionName, Deployed>();
-  readonly #handlerConcurrency: number;
+  readonly #concurrency: Partial<Record<FunctionName, number>>;
   #pending = 0;
 
   /** Takes over this thread's SQS clients and its output. `start` makes a new instance of a function. */
   constructor(clock: VirtualClock, start: (name: FunctionName) => Invoke, handlerConcurrency: number) {
-    this.#handlerConcurrency = handlerConcurrency;
+    this.#concurrency = { handler: handlerConcurrency, ingest: DEFAULT_INSTANCES.ingest };
     this.#clock = clock;
     this.#start = start;
     Object.assign(SQSClient.prototype, { send: ({ input }: { input: Send }) => this.#send(input) });
@@ -126,8 +126,7 @@ export class Cloud {
   #function(name: FunctionName): Deployed {
     const known = this.#functions.get(name);
     if (known) return known;
-    const byDefault = name === 'ingest' ? INGEST_INSTANCES : MAX_CONCURRENCY;
-    const maxConcurrency = name === 'handler' ? this.#handlerConcurrency : byDefault;
+    const maxConcurrency = this.#concurrency[name] ?? MAX_CONCURRENCY;
     const allowed = Math.min(MODEL.firstInvocations, maxConcurrency);
     const fn = { idle: [], queue: [], maxConcurrency, allowed, triggered: 0, ramping: false };
     this.#functions.set(name, fn);

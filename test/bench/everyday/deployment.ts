@@ -6,10 +6,11 @@ import pg from 'pg';
 import type { Route } from '../../../scripts/cost/counts.ts';
 import { defaults } from '../../../shared/core/defaults.ts';
 import { checkEffects, createEffects, type Numbered, statementPerMessage } from '../contenders/effects.ts';
+import { DEFAULT_INSTANCES } from '../lambda.ts';
 import { payload, upTo } from '../scenario.ts';
 import { TABLES_BY_HAND } from './by-hand.ts';
 import { VirtualClock } from './clock.ts';
-import { Cloud, MAX_CONCURRENCY, Tally } from './cloud.ts';
+import { Cloud, Tally } from './cloud.ts';
 import { environment } from './environment.ts';
 import type { functions } from './functions.ts';
 import type { Order, Shop } from './shop.ts';
@@ -31,7 +32,7 @@ interface HandlerSetup {
 export async function deploy(url: string, route: Route, handler: HandlerSetup = {}) {
   const {
     types = 1,
-    maxConcurrency = MAX_CONCURRENCY,
+    maxConcurrency = DEFAULT_INSTANCES.handler,
     parallelism = defaults.parallelism,
     handlerMs,
   } = handler;

@@ -9,6 +9,7 @@ import {
   withTransaction,
 } from '../../../shared/lambda/postgres/index.ts';
 import { messageId } from '../../../shared/message/id.ts';
+import { CONSUMER_SLOTS } from '../lambda.ts';
 import { consumerByHand, producerByHand } from './by-hand.ts';
 import type { FunctionName, Invoke, Order, Shop, Transaction } from './shop.ts';
 
@@ -21,7 +22,9 @@ export const functions: Record<FunctionName, (shop: Shop) => Invoke> = {
   consumer: (shop) =>
     shop.route === 'by hand'
       ? consumerByHand(shop)
-      : sqsConsumer({ consumer: 'invoices' }, ({ payload }, { tx }) => shop.handle(tx, payload)),
+      : sqsConsumer({ consumer: 'invoices', parallelism: CONSUMER_SLOTS }, ({ payload }, { tx }) =>
+          shop.handle(tx, payload),
+        ),
   handler(shop) {
     const handle = ({ payload }: { payload: unknown }, { tx }: { tx: Transaction }) =>
       shop.handle(tx, payload);

@@ -20,12 +20,16 @@ export const scenario: Scenario = async (bench) => {
       await client.query('COMMIT');
     });
   const list = upTo(100).map(() => message);
+  const known = list.map(() => ({ ...message, id: randomUUID() }));
+  await transaction(() => outbox.add(client, known))();
   const times = await bench.compare(200, {
     'A transaction of one INSERT, over the network': transaction(() => undefined),
     'The same, adding one message': transaction(() =>
       outbox.add(client, { ...message, partitionKey: randomUUID() }),
     ),
     'The same, adding 100 messages': transaction(() => outbox.add(client, list)),
+    'The same, repeating one id': transaction(() => outbox.add(client, known.slice(0, 1))),
+    'The same, repeating 100 ids': transaction(() => outbox.add(client, known)),
   });
   bench.record('costs', times, 'ms');
 };

@@ -6,9 +6,8 @@ import { messageType } from '../contenders/handlers.ts';
 import { records } from '../contenders/inbox.ts';
 import { fillOutbox } from '../contenders/relay.ts';
 import { createSide, type Side } from '../contenders/route.ts';
-import { INGEST_INSTANCES, MAX_CONCURRENCY } from '../everyday/cloud.ts';
 import { MODEL } from '../everyday/model.ts';
-import { DEFAULT_MB } from '../lambda.ts';
+import { DEFAULT_INSTANCES, DEFAULT_MB } from '../lambda.ts';
 import { ROUTE, type Speed, type StageRow, type StageSetup } from '../report.ts';
 import { chunks, payload, type Scenario, tidy, upTo } from '../scenario.ts';
 import { startBroker } from '../stand-ins/broker.ts';
@@ -19,6 +18,8 @@ type Contender = (side: Side) => Promise<() => Promise<Speed>>;
 const ONE_TYPE = [messageType];
 const FIVE_TYPES = upTo(5).map((n) => `order.step${n}`);
 const WAKE = { Records: [{ messageId: 'wake', body: wakeBody(0) }] };
+const FIFO_ARN = 'arn:aws:sqs:us-east-1:000000000000:orders.fifo';
+const MESSAGES_PER_KEY = 5;
 
 /** Each function of the default stack, beside one that is written by hand. */
 export const scenario: Scenario = async (bench) => {
@@ -27,30 +28,40 @@ export const scenario: Scenario = async (bench) => {
   async function measure(
     setup: StageSetup,
     contender: Contender,
-    messageTypes: readonly string[] = ONE_TYPE,
+    { messageTypes = ONE_TYPE, fifo = false } = {},
   ): Promise<StageRow> {
-    const ours = await contender(await createSide(bench, 'Relaybox', { endpoint, messageTypes }));
-    const byHand = await contender(await createSide(bench, 'by hand', { endpoint, messageTypes }));
+    const ours = await contender(await createSide(bench, 'Relaybox', { endpoint, messageTypes, fifo }));
+    const byHand = await contender(await createSide(bench, 'by hand', { endpoint, messageTypes, fifo }));
     return await bench.stage(setup, ours, byHand);
   }
 
-  function measureIngest(name: string, batchSize: number, types: readonly string[]): Promise<StageRow> {
-    const setup = { name, megabytes: DEFAULT_MB.ingest, instances: INGEST_INSTANCES, batchSize };
-    return measure(setup, ingest(bench.size(5_000), batchSize, types), types);
+  function measureIngest(
+    name: string,
+    batchSize: number,
+    messageTypes: string[],
+    keys = 0,
+  ): Promise<StageRow> {
+    const setup = { ...setupOf('ingest', name), batchSize };
+    return measure(setup, ingest(messages, batchSize, messageTypes, keys), { messageTypes });
   }
 
+  const [messages, handled] = [bench.size(5_000), bench.size(1_500)];
+  const keys = messages / MESSAGES_PER_KEY;
   await measure({ name: 'Producer', megabytes: DEFAULT_MB.producer }, producer(bench.size(200)));
-  // The relay wakes no further instances.
-  await measure({ name: ROUTE.relay, megabytes: DEFAULT_MB.relay, instances: 1 }, relay(bench.size(5_000)));
+  await measure(setupOf('relay', ROUTE.relay), relay(messages));
+  await measure(setupOf('relay', 'Relay, FIFO with keys'), relay(messages, keys), { fifo: true });
   await measureIngest(ROUTE.ingest, 10, ONE_TYPE);
+  await measureIngest('Ingest, FIFO with keys', 10, ONE_TYPE, keys);
   const five = await measureIngest('Ingest, for five handlers', 10, FIVE_TYPES);
   await measureIngest('Ingest, with a `batchSize` of 100', 100, ONE_TYPE);
-  await measure(
-    { name: ROUTE.handler, megabytes: DEFAULT_MB.handler, instances: MAX_CONCURRENCY },
-    handler(bench.size(1_500)),
-  );
+  await measure(setupOf('handler', ROUTE.handler), handler(handled));
+  await measure(setupOf('handler', 'Handler, with keys'), handler(handled, handled / MESSAGES_PER_KEY));
   bench.limit('CPU of ingest for five handlers, against the function by hand', five.ratio, 'at most', 4);
 };
+
+function setupOf(stage: keyof typeof DEFAULT_INSTANCES, name: string): StageSetup {
+  return { name, megabytes: DEFAULT_MB[stage], instances: DEFAULT_INSTANCES[stage] };
+}
 
 function producer(count: number): Contender {
   const events = upTo(count).map((n) => ({ ...payload, n }));
@@ -65,11 +76,11 @@ function producer(count: number): Contender {
   };
 }
 
-function relay(count: number): Contender {
+function relay(count: number, keys = 0): Contender {
   return async ({ admin, start }) => {
     const run = await start('relay');
     return async () => {
-      await fillOutbox(admin, count);
+      await fillOutbox(admin, count, { keys });
       await tidy(admin);
       const speed = await run({ count, events: [WAKE] });
       assert.equal(await removeWaiting(admin, 'outbox_messages'), 0);
@@ -78,24 +89,26 @@ function relay(count: number): Contender {
   };
 }
 
-function ingest(count: number, batchSize: number, types: readonly string[]): Contender {
+function ingest(count: number, batchSize: number, types: readonly string[], keys: number): Contender {
   return async ({ admin, start }) => {
     const run = await start('ingest');
     return async () => {
       await tidy(admin);
-      const speed = await run({ count, events: backlog(count, batchSize, types) });
+      const speed = await run({ count, events: backlog(count, batchSize, types, keys) });
       assert.equal(await removeWaiting(admin, 'inbox_messages'), count);
+      // Only Relaybox has this table. Its rows would point to the deleted messages.
+      await admin.query('DO $$ BEGIN TRUNCATE inbox_keys; EXCEPTION WHEN undefined_table THEN NULL; END $$');
       return speed;
     };
   };
 }
 
-function handler(count: number): Contender {
+function handler(count: number, keys = 0): Contender {
   return async ({ admin, start }) => {
     const fill = await start('ingest');
     const run = await start('handler');
     return async () => {
-      await fill({ count, events: backlog(count, count, ONE_TYPE) });
+      await fill({ count, events: backlog(count, count, ONE_TYPE, keys) });
       await tidy(admin);
       const speed = await run({ count, events: [WAKE] });
       await checkEffects(admin, upTo(count));
@@ -104,10 +117,18 @@ function handler(count: number): Contender {
   };
 }
 
-/** The events of a queue whose messages have waited for a minute. */
-function backlog(count: number, batchSize: number, types: readonly string[]): object[] {
+/** The events of a queue whose messages have waited for a minute. With keys, it is a FIFO queue. */
+function backlog(count: number, batchSize: number, types: readonly string[], keys: number): object[] {
   const attributes = { SentTimestamp: String(Date.now() - 60_000) };
-  const waiting = records(count, 0, types).map((record) => ({ ...record, attributes }));
+  const waiting = records(count, keys, types).map((record, n) =>
+    keys === 0
+      ? { ...record, attributes }
+      : {
+          ...record,
+          eventSourceARN: FIFO_ARN,
+          attributes: { ...attributes, MessageGroupId: `key-${n % keys}` },
+        },
+  );
   return chunks(waiting, batchSize).map((Records) => ({ Records }));
 }
 
