@@ -6,11 +6,11 @@ import { linkTool } from './tools.ts';
 /** The guides continue in the start guide's project, whose compiler refuses an import with `.ts`. This one needs it. */
 export const withExtensions = (code: string) => code.replace(/(from '\.\.?\/[\w/-]+)'/g, "$1.ts'");
 
-/** Points the imports of the package at its sources. */
-export function withSources(code: string): string {
-  const { exports } = JSON.parse(readFileSync('package.json', 'utf8'));
+/** Points the imports of the package at its sources, in this checkout or in a release's. */
+export function withSources(code: string, checkout = '.'): string {
+  const { exports } = JSON.parse(readFileSync(resolve(checkout, 'package.json'), 'utf8'));
   const source = (_: string, entry: string) =>
-    `from ${JSON.stringify(resolve(exports[`.${entry}`].module.replace(/dist\/(.*)\.js/, '$1.ts')))}`;
+    `from ${JSON.stringify(resolve(checkout, exports[`.${entry}`].module.replace(/dist\/(.*)\.js/, '$1.ts')))}`;
   return code.replace(/from 'relaybox(.*)'/g, source);
 }
 

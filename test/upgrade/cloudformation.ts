@@ -33,7 +33,8 @@ const PSEUDO: Properties = {
   'AWS::Region': 'eu-west-1',
   'AWS::AccountId': '123456789012',
 };
-const isCustom = ({ type }: { type: string }) => /^Custom::|::CustomResource$/.test(type);
+/** Only triggers run here. The CDK's other custom resources call services that have no stand-in. */
+const isCustom = ({ type }: { type: string }) => type === 'Custom::Trigger';
 
 export class Stack {
   resources = new Map<string, Resource>();
@@ -98,7 +99,7 @@ export class Stack {
     if (resource.type === 'AWS::Lambda::Version' && changed)
       resource = { ...resource, physicalId: this.#lambda.publish(String(properties['FunctionName'])) };
     if (resource.type === 'AWS::SecretsManager::Secret' && !was) {
-      const given = JSON.parse(Object(properties['GenerateSecretString']).SecretStringTemplate);
+      const given = JSON.parse(Object(properties['GenerateSecretString']).SecretStringTemplate ?? '{}');
       this.#lambda.secrets.set(resource.physicalId, { ...given, password: randomUUID() });
     }
     next.set(id, resource);
@@ -148,5 +149,6 @@ async function resolved(value: unknown, physicalId: (id: string) => Promise<stri
   const object = Object(Object.fromEntries(entries));
   const target = object.Ref ?? object['Fn::GetAtt']?.[0];
   if (target) return await physicalId(target);
+  if (object['Fn::ImportValue']) return `arn:aws:test:::${object['Fn::ImportValue']}`;
   return object['Fn::Join'] ? object['Fn::Join'][1].join(object['Fn::Join'][0]) : object;
 }

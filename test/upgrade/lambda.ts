@@ -46,6 +46,12 @@ export class Lambda {
   #environment: Record<string, string | undefined> = {};
   #responseUrl = '';
   #versions = 0;
+  readonly #address: object | undefined;
+
+  /** @param address takes the place of the database that the functions' settings name */
+  constructor(address?: object) {
+    this.#address = address;
+  }
 
   /** Serves until the test ends. Any secret that no stack has created is the administrator's. */
   async start(administrator: object): Promise<this> {
@@ -87,7 +93,7 @@ export class Lambda {
       process.execPath,
       ['-e', RUNTIME, file, name, JSON.stringify(event)],
       {
-        env: { ...variables, ...this.#environment },
+        env: { ...this.#relocated(variables), ...this.#environment },
       },
     );
     const { answer, error } = JSON.parse(stdout.split('\n').at(-1) ?? '');
@@ -102,6 +108,14 @@ export class Lambda {
     if (reply === undefined || Buffer.byteLength(reply) > REPLY_BYTES)
       throw new Error(`No usable reply: ${reply}`);
     return JSON.parse(reply);
+  }
+
+  #relocated(variables: Code['variables']): Code['variables'] {
+    const database = variables['RELAYBOX_DATABASE'];
+    if (database === undefined || this.#address === undefined) return variables;
+    // A cluster's port is an attribute, which is an ARN here.
+    const settings = JSON.parse(database.replace(/"port":[^,]+,/, ''));
+    return { ...variables, RELAYBOX_DATABASE: JSON.stringify({ ...settings, ...this.#address }) };
   }
 
   #code(arn: string): Code {
