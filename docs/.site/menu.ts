@@ -9,7 +9,7 @@ const QUESTIONS = 'Common questions';
 
 /**
  * The menu is docs/index.md: a group for each heading, and an entry for each link that starts a list item.
- * The guides start collapsed, so that a newcomer sees only the manual's twelve pages.
+ * The guides start collapsed, so that a newcomer sees only the manual's main pages.
  */
 export function menuOf(index: string): MenuGroup[] {
   const groups = index.split('\n## ').slice(1).map(groupOf);

@@ -12,9 +12,8 @@ const queue = Queue.fromQueueArn(stack, 'Orders', stack.formatArn({ service: 'sq
 const relaybox = new Relaybox(stack, 'Relaybox', {
   source: 'orders',
   database: Database.fromSecret(login, stack.node.getContext('database')),
-  tables: { schema: 'relaybox' },
   logins: { tables: ['shop.orders', 'shop.invoices'] },
-  destinations: { orders: Destination.queue(queue, { keyed: false, queueFacts: { encryption: 'sqs' } }) },
+  destinations: { orders: Destination.queue(queue, { queueFacts: { encryption: 'sqs' } }) },
   monitoring: { ...stack.node.tryGetContext('monitoring') },
   alarmTopic: new Topic(stack, 'Alarms', { enforceSSL: true }),
 });

@@ -6,7 +6,7 @@ import type { Relaybox } from '../../infra/index.ts';
 import { inline } from '../support/infra/inline.ts';
 import { readmeStack } from '../support/readme-stack.ts';
 
-const USERS_OWN = /^Shop\/(Cluster|Vpc|Alarms|Orders|OrdersDead)\//;
+const USERS_OWN = /^Shop\/(Cluster|Vpc|Alarms)\//;
 
 function findingsIn(app: App): string[] {
   app.synth();

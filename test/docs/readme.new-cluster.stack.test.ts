@@ -1,6 +1,7 @@
 /** The README's stack, deployed to a server that is as empty as a new Aurora cluster. */
 import { beforeEach, expect, test } from 'vitest';
 import { query } from '../../local/database/database.ts';
+import { urlAs } from '../support/database.ts';
 import { type Deployed, deployed } from '../support/infra/deployed.ts';
 import { startRdsLike } from '../support/rds-like.ts';
 import { readmeStack } from '../support/readme-stack.ts';
@@ -23,7 +24,8 @@ const creating = withProp('migration: { createDatabase: true }');
 async function placeOrder({ invoke, sqs }: Deployed, orderId: string): Promise<void> {
   await invoke('RelayboxPlaceOrderFunction', { orderId });
   await invoke('RelayboxRelayFunction');
-  await invoke('RelayboxIngestshopFunction', { Records: await sqs.records(sqs.queue('Orders')) });
+  const Records = await sqs.records(sqs.queue('RelayboxIngestshopfifoQueue.fifo'));
+  await invoke('RelayboxIngestshopfifoFunction', { Records });
   await invoke('RelayboxWriteInvoiceFunction');
 }
 
@@ -40,13 +42,13 @@ async function databases(): Promise<string[]> {
 
 test.each([
   ['as it is', undefined],
-  ['with sleep', (code: string) => withProp('sleep: true')(code).replace('minutes(3)', 'minutes(7)')],
+  ['with sleep', withProp('sleep: true')],
   [
     'with IAM logins',
     (code: string) =>
       code
-        .replace('logins: {', '$& iam: true,')
-        .replace('const dead', 'cluster.node.defaultChild.enableIamDatabaseAuthentication = true; $&'),
+        .replace('logins: true', 'logins: { iam: true, tables: ["orders", "invoices"] }')
+        .replace('const relaybox', 'cluster.node.defaultChild.enableIamDatabaseAuthentication = true; $&'),
   ],
 ])('%s, the first order gets its invoice, and the next deployment keeps it', async (_, edit) => {
   const shop = await stackWith(edit);
@@ -54,6 +56,22 @@ test.each([
   await placeOrder(shop, 'A1');
   await shop.migrate(2);
   expect(await invoicesIn('app')).toEqual([{ order_id: 'A1' }]);
+});
+
+test('the producer cannot drop a table, read a payload or create a role', async () => {
+  await (await stackWith()).migrate(1);
+  const { rows } = await server.admin.query("SELECT rolname FROM pg_roles WHERE rolname LIKE '%\\_producer'");
+  const [{ rolname }] = rows;
+  const url = urlAs(new URL('app', server.url).href, rolname, `of-${rolname}`);
+  await query('postgres', url, "INSERT INTO orders VALUES ('A1')");
+  for (const statement of [
+    'DROP TABLE orders',
+    'DROP TABLE relaybox.outbox_messages',
+    'SELECT payload FROM relaybox.outbox_messages',
+    'SELECT payload FROM relaybox.inbox_messages',
+    'CREATE ROLE intruder',
+  ])
+    await expect(query('postgres', url, statement), statement).rejects.toThrow(/permission denied|must be owner/);
 });
 
 test('a mistyped name beside another database fails, and the error names that one', async () => {

@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
 import { synthWarnings } from '../../local/assembly/warnings.ts';
 import { query } from '../../local/database/database.ts';
+import { addKeyedOrders, expectInvoicesInOrder } from '../support/keyed-orders.ts';
 import { local } from '../support/local.ts';
 import { readmeStack } from '../support/readme-stack.ts';
 
-test("the README's blocks synthesise without a warning, and turn an order into an invoice", async () => {
+test("the README's blocks synthesise without a warning, and turn orders into invoices, in the order of their keys", async () => {
   const { app, folder } = await readmeStack();
   const { directory } = app.synth();
   expect(synthWarnings(directory)).toEqual([]);
@@ -19,6 +20,10 @@ test("the README's blocks synthesise without a warning, and turn an order into a
       interval: 500,
     })
     .toEqual([{ order_id: 'A1' }]);
+
+  await addKeyedOrders(databases[0].url);
+  await fetch(`${http}/invoke/PlaceOrder`, { method: 'POST', body: '{"orderId":"A2"}' });
+  await expectInvoicesInOrder(databases[0].url, 180_000);
   run.child.kill('SIGINT');
   expect(await run.ended).toBe(0);
 });

@@ -6,6 +6,7 @@ import { query } from '../../local/database/database.ts';
 import { commandsIn } from '../support/app-page.ts';
 import { editForEmulator, emulatorSteps } from '../support/emulator-steps.ts';
 import { startProject, withExtensions, withSources } from '../support/guides.ts';
+import { addKeyedOrders, expectInvoicesInOrder } from '../support/keyed-orders.ts';
 import { createDatabaseOn } from '../support/server.ts';
 import { openTerminal } from './terminal.ts';
 
@@ -29,7 +30,7 @@ function createProject(): string {
   return project;
 }
 
-it("the start guide's stack deploys to LocalStack, writes an invoice, and is destroyed", {
+it("the start guide's stack deploys to LocalStack, writes invoices in order with its own logins, and is destroyed", {
   timeout: WHOLE_WAY_MS,
 }, async () => {
   const database = await createDatabaseOn(inject('postgresUrl'));
@@ -54,6 +55,12 @@ it("the start guide's stack deploys to LocalStack, writes an invoice, and is des
     .poll(() => query('postgres', database.url, sql), { timeout: 900_000 })
     .toEqual([{ order_id: '123' }]);
   await run(doctor);
+
+  await query('postgres', database.url, 'ALTER TABLE invoices ADD login text DEFAULT current_user');
+  await addKeyedOrders(database.url);
+  await expectInvoicesInOrder(database.url, 900_000);
+  const logins = await query('postgres', database.url, "SELECT DISTINCT login FROM invoices WHERE order_id <> '123'");
+  expect(logins).toEqual([{ login: expect.stringMatching(/^relaybox_\w+_handler$/) }]);
 
   const [, destroy = ''] = /To remove the stack, run `(.+?)`/.exec(emulatorSteps.order) ?? [];
   expect(await run(destroy)).toMatch(/ShopStack.*destroyed/);
