@@ -1,5 +1,6 @@
 import { afterAll, beforeEach, expect, inject, test, vi } from 'vitest';
-import { withTransaction } from '../../shared/lambda/postgres/index.ts';
+import { messageId } from '../../shared/index.ts';
+import { inboxBatchHandler, withTransaction } from '../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../shared/testing/index.ts';
 import { extract } from '../support/guides.ts';
 import { watchWarnings } from '../support/warnings.ts';
@@ -32,8 +33,23 @@ test('the shared refund commits alone from an API, and with the mark from a hand
   expect([(await box.added()).length, warnings()]).toEqual([2, []]);
 });
 
-test("the batch's loop keeps every message that it adds, although one nested transaction rolls back", async () => {
-  const { handler } = await import(`${extract('../special-cases')}/batch-loop.ts`);
+test('a loop in a batch keeps every message that it adds, although one nested transaction rolls back', async () => {
+  const handler = inboxBatchHandler<{ orderId: string }>(
+    { messageType: 'order.placed' },
+    async (messages, { tx, outbox }) => {
+      for (const { source, id, replay, payload } of messages) {
+        await tx.query('BEGIN');
+        await tx.query('INSERT INTO invoices (order_id) VALUES ($1)', [payload.orderId]);
+        const { rowCount } = await tx.query("UPDATE orders SET status = 'invoiced' WHERE id = $1", [
+          payload.orderId,
+        ]);
+        await tx.query(rowCount ? 'COMMIT' : 'ROLLBACK');
+        const messageType = rowCount ? 'order.invoiced' : 'order.unknown';
+        const followUp = messageId(`billing/${messageType}`, source, id, replay ?? 0);
+        await outbox.add({ id: followUp, destination: 'events', messageType, payload });
+      }
+    },
+  );
   const placed = (id: string) => ({ source: 's', id, messageType: 'order.placed', payload: { orderId: id } });
   await withTransaction(({ inbox }) => inbox.add(['a', 'b', 'c'].map(placed)));
   await box.runUntilIdle({ handlers: [handler] });
