@@ -1,4 +1,17 @@
-/** Names a `withTransaction` that only adds messages, inside a transaction of the application's own. */
+/**
+ * Names a `withTransaction` that only adds messages, inside a transaction of the application's own. All of these must hold:
+ *
+ * - The call has committed messages or jobs, and has sent no statement of the application's.
+ * - The application's transaction is on the same database, and later commits changed rows.
+ * - The call comes from the code that waited for that transaction's BEGIN. `flows.ts` follows this code through its
+ *   promises, but not into the callback of a timer.
+ *
+ * An open transaction alone is no sign: it may be another request's, or a test may hold it to provoke a race. Nor is a
+ * write before or after the call, because seeds and rate limiters write there.
+ *
+ * It can still warn of right code: a test that calls a producer between its own write and its commit, or a request that
+ * such a transaction resumes through a shared limiter.
+ */
 import { warnOnce } from '../../core/warn.ts';
 import { Flows } from './flows.ts';
 import type { Reply } from './protocol.ts';
