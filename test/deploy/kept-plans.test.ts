@@ -1,3 +1,4 @@
+/** The tests of prepared statements are skipped unless PgBouncer is 1.26 or later. */
 import { describe, expect, onTestFinished, test } from 'vitest';
 import {
   closeConnections,

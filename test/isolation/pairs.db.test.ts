@@ -1,3 +1,4 @@
+/** Stops one operation after each of its statements, and runs another on the same id or key. `fast-pairs.ts` names those that run elsewhere. */
 import { afterAll, test } from 'vitest';
 import { FAST_PAIRS } from './fast-pairs.ts';
 import { faultsOf, nameOf, pairs } from './pairs.ts';

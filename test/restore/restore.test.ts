@@ -1,3 +1,4 @@
+/** Runs the guide's commands on three services under traffic, with a base backup and WAL recovery. */
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cleanup } from '../../local/cleanup.ts';
 import { commandsOf, stillConnected } from './guide.ts';
