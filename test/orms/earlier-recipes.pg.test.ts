@@ -1,4 +1,4 @@
-/** Users have copied the recipes of 0.15.0. Their faults also show that the comparison can fail. */
+/** These recipes have known faults, which show that the comparison can fail. */
 // Needs its own process.
 import { describe, expect, test } from 'vitest';
 import { comparisonOf, goodJobs, observe } from './comparison.ts';

@@ -1,4 +1,4 @@
-/** The function that the start guide of 0.10.0 had users paste. */
+/** An application's own function, which runs node-pg-migrate on `tx`. */
 export const PASTED = `import type { Context } from 'aws-lambda';
 import { runner } from 'node-pg-migrate';
 import { type Tools, withTransaction } from 'relaybox/postgres/lambda';

@@ -5,7 +5,7 @@ const PAUSE_STEP_MS = 25;
 
 /**
  * Sets a login or a database up again if another session got in its way. A lock would not be enough, because
- * earlier releases and the application's own migrations would not take it.
+ * the application's own migrations would not take it.
  */
 export async function retryLostRace<T>(
   setUp: () => Promise<T>,

@@ -15,7 +15,7 @@ export const NO_RELAY = 'No relay has ever reported a successful cycle on this d
  */
 export const MAINTAIN_ROW = '(maintain)';
 
-/** A maintain that is silent for this long beyond its limit was probably removed, or replaced by an earlier release. */
+/** A maintain that is silent for this long beyond its limit was probably removed. */
 const RETIRED_DAYS = 7;
 
 /** The row's name ends with the seconds between cycles, if maintain knows them. */

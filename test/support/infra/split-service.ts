@@ -1,4 +1,4 @@
-/** One service, split over stacks in the ways that companies do. An earlier release can build these apps too. */
+/** One service, split over stacks in the ways that companies do. */
 import type * as Cdk from 'aws-cdk-lib';
 import type * as Constructs from '../../../infra/index.ts';
 

@@ -76,7 +76,7 @@ export class StartLog {
   /** Adds an option on up to `wanted` free starts, until `forMs` from now or the owner's next reservation. Returns its size. */
   option(owner: string, wanted: number, forMs: number): number {
     // Every entry counts for one window after its time, so date this one back by a window to make it expire after
-    // `forMs`. Workers of earlier releases then need no knowledge of options.
+    // `forMs`. A reader of the log then needs no knowledge of options.
     return this.#take(owner, wanted, forMs - this.#windowMs);
   }
 

@@ -13,8 +13,8 @@ import { generatedValues, senders } from './senders.ts';
 
 const { db, ask, erase } = await erasing();
 const SEED = 2027;
-/** A digest of what `erase` selects for each line, from a run of this test on release 0.11.0. */
-const ERASED_IN_0_11 = 'a721c67f07b64c1f6c62fc3ea676f3f2167c5b2cb937ab875442035f01a44980';
+/** A digest of what `erase` selects for each line. A new spelling for `find` must not change it. */
+const ERASED = 'a721c67f07b64c1f6c62fc3ea676f3f2167c5b2cb937ab875442035f01a44980';
 
 const values = generatedValues(SEED, 20);
 const messages = values
@@ -63,7 +63,7 @@ it("finds every sender's copy by a line of one of them", async () => {
   }
 });
 
-it('erase selects for each line what it did in 0.11.0', async () => {
+it('erase selects the recorded messages for each line', async () => {
   await store();
   const selections = createHash('sha256');
   for (const containing of lines.keys()) {
@@ -71,7 +71,7 @@ it('erase selects for each line what it did in 0.11.0', async () => {
     if (isSearchable(trimmedSearch(containing))) selections.update(`${changedIds(await erasure)}\n`);
     else await expect(erasure).rejects.toThrow('at least 3 characters');
   }
-  expect(selections.digest('hex')).toBe(ERASED_IN_0_11);
+  expect(selections.digest('hex')).toBe(ERASED);
 });
 
 it('the statements and the log are the same for every text', async () => {
