@@ -1,6 +1,7 @@
 /**
  * Which deployments serve a lane. Workers keep one record for each deployment in the lane's `owners` column, so they
- * need no further right or round trip. Two deployments on one lane take each other's messages.
+ * need no further right or round trip. Two deployments on one lane take each other's messages. An `sqsConsumer` has no
+ * lane, so two deployments that share its receipts go unnoticed.
  */
 import * as v from 'valibot';
 import type { DriverRow } from './values.ts';

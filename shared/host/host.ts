@@ -12,7 +12,12 @@ export interface HostOptions {
   readonly pollSeconds?: number;
   /**
    * The limit for each job of a handler, from its start. For the other hosts and for a wrapped handler, it limits a
-   * whole run, as a Lambda timeout does. @default 60
+   * whole run, as a Lambda timeout does.
+   *
+   * Above 110, a message's lease is renewed every 15 s. A handler at REPEATABLE READ or above that outlasts a renewal
+   * then runs a second time, without using an attempt, and both runs must fit this limit. To prevent that, set
+   * `RELAYBOX_MESSAGE_LEASE_SECONDS` at least 10 above this value.
+   * @default 60
    */
   readonly timeoutSeconds?: number;
   /**
@@ -20,7 +25,11 @@ export interface HostOptions {
    * that at once. The other hosts only finish their current step. @default 30
    */
   readonly drainSeconds?: number;
-  /** Serves `/health` and `/live`. Hosts in one process can share a port, and 0 picks a free one. @default no server */
+  /**
+   * Serves `/health` and `/live`. Hosts in one process can share a port, and 0 picks a free one. Hosts of two copies of
+   * Relaybox cannot share one.
+   * @default no server
+   */
   readonly healthPort?: number;
   /** Use `0.0.0.0` if probes come from outside the container. @default '127.0.0.1' */
   readonly healthAddress?: string;

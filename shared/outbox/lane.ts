@@ -108,6 +108,9 @@ export class LaneSession {
   /**
    * Poison tends to be added together, so probes try both ends of the lane first. Then, of every four, two try the
    * newest message, one bisects the lane, and one picks at random, because gaps in the sequence can mislead a bisection.
+   *
+   * Good messages between two runs of poison need up to 80 probes, if they stand together and make up a tenth of the
+   * lane.
    */
   async #whereToProbe(probe: Probe): Promise<Partial<ReadRequest>> {
     const { failures } = probe;

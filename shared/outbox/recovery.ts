@@ -9,6 +9,9 @@
  *
  * A bypass sends each due message alone, and skips those that go unanswered (`LaneSession.bypassPoison`). It returns
  * the lane to `clear`. So does a fault of the whole destination, because that explains the unanswered messages.
+ *
+ * With the defaults, on a simulated clock, a good message behind 1,000 poison messages waits up to 15 s. If those time
+ * out, it waits up to 2 minutes.
  */
 export class Recovery {
   /** The sequence of the probe message that passed. Good messages are likely to stand around it. */

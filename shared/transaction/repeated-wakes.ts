@@ -5,7 +5,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type RepeatedWake, runningCalls } from '../core/running-calls.ts';
 
-/** Has each transaction that surrounds the running code send this wake after its commit. */
+/**
+ * Has each transaction that surrounds the running code send this wake after its commit. Behind `transactional()`, that
+ * can include concurrent requests, once for each outbox. So a program should create its outbox once, and not for each
+ * request.
+ */
 export function repeatAfterCommit(wake: RepeatedWake): void {
   const inContext = runningCalls().flatMap(({ transaction }) => transaction ?? []);
   for (const { repeatedWakes: wakes } of inContext) {

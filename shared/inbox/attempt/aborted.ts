@@ -1,4 +1,9 @@
-/** Names the error that aborted an attempt's transaction, where the handler has caught it and failed in another way. */
+/**
+ * Names the error that aborted an attempt's transaction, where the handler has caught it and failed in another way.
+ *
+ * The caught error does not decide the message's fate. A caught deadlock is not retried at once, and `isUnavailable`
+ * does not see it.
+ */
 import { errorText } from '../../core/error-text.ts';
 import { withWrapped } from '../../core/first-error.ts';
 import { characters, storable } from '../../core/text.ts';

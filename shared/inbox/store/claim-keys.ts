@@ -10,7 +10,11 @@ export interface LeasedKey extends KeyLease {
   readonly unknownHead?: boolean;
 }
 
-/** An engine's statements for claiming keyed messages. The keys' leases commit first, and then their heads are read. */
+/**
+ * An engine's statements for claiming keyed messages. The keys' leases commit first, and then their heads are read. If
+ * the reply to a lease is lost, the keys wait until it expires, which costs no attempt. A lost reply to a claim of
+ * messages costs each one an attempt.
+ */
 export interface KeyStatements extends Pick<SettleStatements, 'writeUnderKeys'> {
   /** Leases due keys, and skips those that another transaction has locked. `skipped` names a few of them. */
   leaseKeys(query: ClaimQuery): Promise<{ leased: readonly LeasedKey[]; skipped: readonly KeyLease[] }>;
@@ -29,7 +33,10 @@ const REST_FACTOR = 4;
 /** The same after a wait for a key that was no longer due, as when another worker was just claiming it. */
 const REST_IN_VAIN_MS = 1_000;
 
-/** A claim gives up once this many keys at the front have heads that it cannot take. Each costs a lease. */
+/**
+ * A claim gives up once this many keys at the front have heads that it cannot take. Each costs a lease. The type's other
+ * keys then wait.
+ */
 const MAX_STUCK_KEYS = 256;
 
 /** Claims the keyed messages of one lane. */

@@ -44,6 +44,9 @@ const nothing: Write = async () => ({ rows: [] });
  *
  * That is safe, because no claim takes a leased key, and each claim reads the head again. If the process ends first, the
  * key waits for its lease to expire, which costs no attempt.
+ *
+ * The wait for such a key occupies one slot, and can delay a shutdown by about 12 s. A handler needs the lock both to
+ * claim the key and to give it back. So if adds keep a key locked all the time, only a batch handler keeps up.
  */
 export class LockedKeys {
   readonly #engine: LockStatements;

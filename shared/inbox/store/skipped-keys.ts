@@ -32,7 +32,9 @@ export class SkippedKeys implements KeySkipping {
   /**
    * The first add that locks a key takes all of its keys in sorted order. A later one may find the handler's own key held
    * by a request that waits for a key of the first. It is safe to go on without that lock: others see the handler's
-   * message as unfinished until the commit, so they neither delete the key nor move it on.
+   * message as unfinished until the commit, so they neither delete the key nor move it on. PostgreSQL's store checks
+   * once whether that request is waiting. The two still deadlock if it starts to wait later, or locked the key in a
+   * savepoint that it has released. SQL Server has no such check.
    */
   beforeAdd(keys: readonly KeyLease[]): string[] {
     if (this.#holdsKey) return [...new Set(keys.flatMap((key) => this.#tokens.get(keyOf(key)) ?? []))];

@@ -26,7 +26,8 @@ const CALLS_AT_ONCE = 4;
 
 /**
  * Sets each record's visibility timeout. Lambda leaves a failed record to that timeout, no matter who set it
- * (docs.aws.amazon.com/lambda/latest/dg/services-sqs-errorhandling.html). Logs failures and never rejects.
+ * (docs.aws.amazon.com/lambda/latest/dg/services-sqs-errorhandling.html). Logs failures and never rejects. It needs
+ * `sqs:ChangeMessageVisibility`, which the constructs grant, but AWS's managed policy for SQS triggers does not.
  */
 export async function delayRecords(records: readonly DelayedRecord[], options: DelayOptions): Promise<void> {
   const { endpoint, limitMs, ranMs = 0, logger } = options;

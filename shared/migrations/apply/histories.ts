@@ -23,7 +23,10 @@ export interface OtherRecord {
 
 const HISTORIES = TOOLS.flatMap((tool) => tool.history ?? []);
 
-/** Only those that list some of the numbered files. */
+/**
+ * Only those that list some of the numbered files. The history of Prisma or Flyway is ignored if the login cannot read
+ * it, and once the record has an entry.
+ */
 export async function otherRecordsOf(
   send: Send,
   folder: Folder,

@@ -66,7 +66,10 @@ export function whileLocked<Result>(
   });
 }
 
-/** A file may end all other sessions before it takes a table. Its own session keeps other runs out, so a new one can watch it. */
+/**
+ * A file may end all other sessions before it takes a table. Its own session keeps other runs out, so a new one can
+ * watch it. The files after it need another deployment.
+ */
 function watcherOf(holder: Connection, source: MigrationSource): Send {
   return (text) => {
     if (holder.alive) return sender(holder, ANSWER_MS)(text);

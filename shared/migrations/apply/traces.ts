@@ -1,4 +1,9 @@
-/** Looks for signs that the files of a folder without a record have run. */
+/**
+ * Looks for signs that the files of a folder without a record have run.
+ *
+ * A table counts if it is in the login's search path, or in a schema that a file names. Relaybox's tables and an
+ * extension's do not count. A name that SQL computes is not seen.
+ */
 import { tablesOf } from '../../engines/common/grants.ts';
 import { MIGRATIONS_TABLE, type Names, postgresNames, quoted } from '../../engines/postgres/names.ts';
 import type { SqlFile } from '../folder/folder.ts';

@@ -34,7 +34,10 @@ export function definitionsIn({ sql }: Pick<Statement, 'sql'>): Definition[] {
   return read(sql, 0).filter(({ schema, name }) => name !== '' && schema !== 'pg_temp');
 }
 
-/** True if `late` could undo `other`. A function's overloads count as one object. */
+/**
+ * True if `late` could undo `other`. A function's overloads count as one object. A drop with `CASCADE` could undo each
+ * object that names the dropped one.
+ */
 export function redefines(late: Definition, other: Definition): boolean {
   const cascades = late.change === 'drop' && late.table === undefined && late.words.at(-1) === 'cascade';
   if (cascades && other.change === 'definition' && other.words.includes(late.name)) return true;

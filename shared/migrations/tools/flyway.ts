@@ -20,7 +20,10 @@ export const flyway: Tool = {
   history: { table: 'flyway_schema_history', aheadBy: 'name', read: readHistory },
 };
 
-/** Repeatable migrations run after all others, and again when they change. */
+/**
+ * Repeatable migrations run after all others, and again when they change. Removing one undoes nothing. If a numbered
+ * file drops its view, it runs again only once its own SQL changes.
+ */
 export function isRepeatable(name: string): boolean {
   return /(?:^|\/)R__[^/]*$/.test(name);
 }

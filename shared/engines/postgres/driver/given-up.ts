@@ -4,6 +4,8 @@
  *
  * The server is told beforehand, so this also works for a process that is killed or frozen. A cancel request would not.
  * RDS Proxy does not support one either, and some versions of PgBouncer crash if its sender disappears.
+ *
+ * Behind a pooler, a migration's statements and those of `connect().query` can still keep running.
  */
 import { clampMs, timeLimit } from '../../../core/time-limit.ts';
 import type { Connection } from './connection.ts';

@@ -52,7 +52,11 @@ export class StatementNames {
     this.#enabled = false;
   }
 
-  /** Learns from the error of a named statement. Returns true if its name was the cause, in which case it did not run. */
+  /**
+   * Learns from the error of a named statement. Returns true if its name was the cause, in which case it did not run.
+   * After a column's type has changed, PgBouncer's sessions can keep outdated statements. `RECONNECT` on its console
+   * lets new instances use names again.
+   */
   recover(error: unknown): boolean {
     const refused = nameRefused(error);
     if (!refused && !statementOutdated(error)) return false;

@@ -98,7 +98,10 @@ SELECT relnamespace::regnamespace::text AS schema, oid::regclass::text AS table,
   'ix_relaybox_' || left(md5(oid::text || $2::text), 16) AS name
 FROM pg_partition_tree(to_regclass($1)) JOIN pg_class ON oid = relid WHERE relkind = 'r' ORDER BY oid`;
 
-/** A concurrent build is refused on a partitioned table. A plain one adopts the partitions' indexes, and reads no rows. */
+/**
+ * A concurrent build is refused on a partitioned table. A plain one adopts the partitions' indexes, and reads no rows.
+ * The script of `migrate --sql` leaves the partitions' indexes out, so `relaybox migrate` must follow it.
+ */
 async function buildOnPartitions(session: BuildSession, index: Index): Promise<void> {
   const { rows } = await session.query(partitionsSql, [index.table, index.name]);
   for (const partition of rows) {

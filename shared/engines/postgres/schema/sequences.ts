@@ -50,7 +50,10 @@ function historySamples(table: string, box: Box, newest: number): string[] {
   ];
 }
 
-/** Finds out if a sequence would hand out a number that is not above all those in a sample of the rows. */
+/**
+ * Finds out if a sequence would hand out a number that is not above all those in a sample of the rows. So it can miss
+ * one that is slightly behind.
+ */
 export async function sequenceDrift(
   database: Database,
   names: Names,

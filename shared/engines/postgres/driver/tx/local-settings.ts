@@ -1,7 +1,8 @@
 /**
  * Gives each nested transaction its own local settings and role. A savepoint does not: `SET LOCAL` outlives RELEASE, and
  * every statement on the connection sees it. So the values are read when a transaction gives up the connection, and set
- * again when it gets it back. Only the settings that a statement or a function names are watched.
+ * again when it gets it back. Only the settings that a statement or a function names are watched. A name that a function
+ * computes is missed.
  */
 import pg from 'pg';
 import type { SettingsPerTransaction } from '../../../../transaction/nesting.ts';

@@ -54,7 +54,10 @@ interface Savepoint {
 export interface SqlBatch {
   readonly writes: boolean;
   readonly sets: boolean;
-  /** It may take an application lock that outlives the transaction. */
+  /**
+   * It may take an application lock that outlives the transaction. A lock that only a procedure takes is not seen, and
+   * stays until the connection is next used or closed.
+   */
   readonly locksSession: boolean;
   /** Its rollback to an earlier batch's savepoint, or else the last savepoint that it makes. */
   readonly savepoint: Savepoint | undefined;
