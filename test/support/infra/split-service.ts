@@ -1,4 +1,4 @@
-/** One service, split over stacks in the ways that companies do. */
+/** One service, split over stacks in the ways that companies do. The upgrade's tests also build it with the last release. */
 import type * as Cdk from 'aws-cdk-lib';
 import type * as Constructs from '../../../infra/index.ts';
 
