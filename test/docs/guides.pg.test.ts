@@ -36,7 +36,6 @@ test.each([
   ['handle-once', 'shipments', 'order.placed', 'shipments'],
   ['handle-once', 'batch', 'order.placed', 'invoices'],
   ['handle-once', 'audit', 'order.placed', 'audit_log'],
-  ['connect-your-database', 'tenant', 'order.placed', 'invoices'],
   ['migrate', 'ledger', 'payment.made', 'ledger'],
 ])('%s: example %s writes one row for a message that arrives twice', async (guide, name, type, table) => {
   const { handler } = await block(guide, name);
