@@ -128,7 +128,7 @@ test('a stack with the pasted function moves to the folder by the recipe, and ke
     'moved',
     String(
       /relaybox\.addMigration\([^`]*baseline[^`]*/.exec(
-        readFileSync('docs/recipes/migration-functions.md', 'utf8'),
+        readFileSync('docs/migrations.md', 'utf8'),
       ),
     ),
   );

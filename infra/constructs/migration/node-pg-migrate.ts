@@ -15,7 +15,7 @@ import { ownCodeOf } from '../bundling/bundler.ts';
 
 const FILTER = /\b(?:ignorePattern|useGlob|migrationLoaderStrategies|readdir|glob)|[{,]file[:,}]/;
 const MOVE =
-  'Or let Relaybox apply the folder: docs/recipes/migration-functions.md#move-from-node-pg-migrate-to-a-folder';
+  'Or let Relaybox apply the folder: docs/migrations.md#a-database-that-has-the-tables';
 /** Reads only the markers of a script. */
 const MARKERS: ScriptSyntax = { ...psql, command: /(?!)/, finish: (steps) => steps.flatMap(statementsOf) };
 

@@ -46,10 +46,10 @@ test.each([
   expect(await db.value(OWNERS)).toBe(`public,${clone.role}`);
 });
 
-test("the recipe's cure for a function of your own gives old and new tables to the first user, and can be undone", async () => {
+test("the manual's cure for a function of your own gives old and new tables to the first user, and can be undone", async () => {
   const { db, first, clone } = await alternatingUsers();
-  const page = readFileSync('docs/recipes/migration-functions.md', 'utf8');
-  const [, cure, undo] = /```sql(.*?)```.*undo that, run `(.*?)`/s.exec(page);
+  const page = readFileSync('docs/migrations.md', 'utf8');
+  const [, cure, undo] = /```sql(\nREASSIGN.*?)```.*undo that, run `(.*?)`/s.exec(page);
   async function asClone(sql: string) {
     const client = new pg.Client(clone.url);
     await client.connect();

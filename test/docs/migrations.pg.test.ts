@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { errorText } from '../../../shared/core/error-text.ts';
-import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
-import { withSources } from '../../support/guides.ts';
-import { createMigratedDatabase } from '../../support/migrated.ts';
-import { LONG_MS } from '../../support/patience.ts';
-import { projectFolder } from '../../support/project-folder.ts';
-import { moduleOf } from '../../support/recipes.ts';
+import { errorText } from '../../shared/core/error-text.ts';
+import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
+import { extract, withSources } from '../support/guides.ts';
+import { createMigratedDatabase } from '../support/migrated.ts';
+import { LONG_MS } from '../support/patience.ts';
+import { projectFolder } from '../support/project-folder.ts';
+
 
 const db = await createMigratedDatabase();
 afterAll(() => closeConnections().then(db.drop));
@@ -22,7 +22,7 @@ function drizzleExample() {
 }
 
 describe.each([
-  ['Kysely', () => moduleOf('migration-functions', 'functions/migrate.ts')],
+  ['Kysely', () => import(`${extract('../migrations')}/functions/migrate.ts`)],
   ['Drizzle', drizzleExample],
 ])('the function for %s', (_, load) => {
   test('fails with its reason, lets requests pass beside a reader, and then migrates', async () => {
