@@ -7,7 +7,7 @@ import type { Grantee } from './wake-queue.ts';
 
 /** A function that another tool deploys. Relaybox cannot see it, so you declare its share of the connections. */
 export interface ExternalFunctionProps {
-  /** `producer` adds messages. `consumer` is an `sqsConsumer`, which can add messages too. */
+  /** `producer` adds messages. `consumer` is an `sqsConsumer`, which can add messages too, and sets its `consumer` and `source` in its code. */
   readonly kind: 'producer' | 'consumer';
   /** Its peak number of concurrent invocations. This does not limit the function, so set the limit in your tool. @default - not known */
   readonly maxConcurrency?: number;
@@ -22,7 +22,7 @@ export interface ExternalFunctionProps {
 
 /** What to give a function that another tool deploys. */
 export interface ExternalFunction {
-  /** The variables to give it. They hold no secret values. */
+  /** The variables to give it. They hold no secret values. Write them with `stack.toJsonString`, because `JSON.stringify` does not escape them. */
   readonly environment: Record<string, string>;
   /** The policy to attach to its role. It allows the login and the wakes, but not the function's own queue, logs or VPC. */
   readonly policy: iam.ManagedPolicy;

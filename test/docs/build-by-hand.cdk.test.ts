@@ -86,7 +86,12 @@ function byFunctions(namesOf: (fn: (typeof functions)[number]) => string[]): str
 /** These have the same value in every deployment with the defaults. */
 const FIXED = /MONITORING|NAMESPACE|SECONDS|PARALLELISM|CONCURRENCY/;
 /** Only the construct sets these. The first is a compact form of `RELAYBOX_INBOX_WAKE_QUEUE_URLS`. */
-const CDK_ONLY = ['RELAYBOX_INBOX_WAKE_QUEUES', 'RELAYBOX_LATE_SECONDS', 'RELAYBOX_SERVICE_NAME'];
+const CDK_ONLY = [
+  'RELAYBOX_INBOX_WAKE_QUEUES',
+  'RELAYBOX_FORMER_SCHEMA',
+  'RELAYBOX_LATE_SECONDS',
+  'RELAYBOX_SERVICE_NAME',
+];
 const variables = () =>
   byFunctions(({ Environment }) =>
     Object.entries(Environment.Variables)
