@@ -35,7 +35,7 @@ export interface Publisher<Entry = unknown> {
 
   /**
    * Makes one call, and returns one outcome per entry, in the same order. Throws if the whole call fails. `signal`
-   * aborts when the call's time is up.
+   * aborts when the call's time is up. Several calls can run at once.
    */
   send(entries: readonly Entry[], options: { readonly signal: AbortSignal }): Promise<readonly SendOutcome[]>;
 
@@ -43,8 +43,9 @@ export interface Publisher<Entry = unknown> {
   classify(error: unknown): Failure;
 
   /**
-   * Throws if the destination can't be used, which makes it unavailable. The relay calls this before its first send
-   * of a run, and with `refresh` before each probe. Don't answer from a cache when `refresh` is set.
+   * Throws if the destination can't be used, which makes it unavailable. The relay calls this before its first send of
+   * a run, and with `refresh` before each probe. Don't answer from a cache when `refresh` is set. It is a good place to
+   * connect.
    */
   verify?(options: { readonly signal: AbortSignal; readonly refresh?: boolean }): Promise<void>;
 }

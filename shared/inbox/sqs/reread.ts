@@ -22,8 +22,9 @@ interface RereadOptions extends IngestOptions {
 const limits: TransactionLimits = { idleMs: 10_000, lockMs: 5_000, statementMs: 10_000 };
 
 /**
- * Reads the unreadable records that an operator has requeued, typically after fixing the mapping. A record's
- * messages are stored first, and then its row becomes Processed. After a crash in between, they are duplicates.
+ * Reads the unreadable records that an operator has requeued, typically after fixing the mapping. A record's messages
+ * are stored first, and then its row becomes Processed. After a crash in between, they are duplicates. So is a message
+ * that has arrived by another route. The messages keep their order, unless several instances read them at once.
  */
 export async function reread(options: RereadOptions): Promise<void> {
   const { store, consumer, source, leaseMs, until } = options;
