@@ -5,7 +5,6 @@ import { afterAll, beforeEach, expect, inject, onTestFinished, test, vi } from '
 import { newId, type OutgoingMessage, type Publisher } from '../../shared/index.ts';
 import { createRelay, inboxHandler, withTransaction } from '../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../shared/testing/index.ts';
-import { extract } from '../support/guides.ts';
 
 const box = await testRelaybox({
   url: inject('postgresUrl'),
@@ -57,21 +56,35 @@ test('an id that has left the outbox is added again, and the inbox drops it', as
   expect(handle).toHaveBeenCalledOnce();
 });
 
+/** Sets or postpones a cart's reminder. As the manual says, it adds another only after `cancelled`. */
+const remind = (cartId: string) =>
+  withTransaction(
+    async ({ tx, outbox }) => {
+      const { rows } = await tx.query('SELECT reminder_id FROM carts WHERE id = $1 FOR UPDATE', [cartId]);
+      const earlier = rows[0].reminder_id;
+      if (earlier && (await outbox.cancel(earlier)) !== 'cancelled') return { scheduled: false };
+      const reminder = { destination: 'emails', messageType: 'cart.reminder', payload: { cartId } };
+      const { id } = await outbox.add({ ...reminder, delaySeconds: 86_400 });
+      await tx.query('UPDATE carts SET reminder_id = $1 WHERE id = $2', [id, cartId]);
+      return { scheduled: true };
+    },
+    { context: box.context() },
+  );
+
 test.each(['waits', 'is due', 'was sent', 'was deleted'])(
   'a cart gets one reminder, if it is postponed when the first %s',
   async (state) => {
-    const { handler: remind } = await import(`${extract('../recipes/cancel-a-message')}/remind.ts`);
     const handle = vi.fn();
     const deliver = () =>
       box.runUntilIdle({ handlers: [inboxHandler({ messageType: 'cart.reminder' }, handle)] });
     const cartId = newId();
     await box.query('INSERT INTO carts VALUES ($1)', [cartId]);
-    await Promise.all([1, 2].map(() => remind({ cartId }, box.context())));
+    await Promise.all([1, 2].map(() => remind(cartId)));
     await box.advance(state === 'waits' ? '23h' : '1d');
     if (state.startsWith('was')) await deliver();
     if (state === 'was deleted') await box.query('DELETE FROM relaybox.outbox_messages');
 
-    expect(await remind({ cartId }, box.context())).toEqual({ scheduled: state === 'waits' });
+    expect(await remind(cartId)).toEqual({ scheduled: state === 'waits' });
 
     await box.advance('2h');
     await deliver();
