@@ -2,6 +2,7 @@ import { createHmac } from 'node:crypto';
 import { Kysely, PostgresDialect } from 'kysely';
 import pg from 'pg';
 import { afterAll, beforeEach, expect, inject, onTestFinished, test, vi } from 'vitest';
+import { inboxHandler, sqsConsumer, withTransaction } from '../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../shared/testing/index.ts';
 import { extract } from '../support/guides.ts';
 
@@ -75,7 +76,7 @@ test('a signed webhook that arrives three times is handled once, and an unsigned
 });
 
 test('the onFailed example announces a refused order', async () => {
-  const { handler } = await block('handle-failures', 3);
+  const { handler } = await block('handle-failures', 'reserve');
   await box.deliver(handler, 'order.placed', { orderId: 'sold-out' }, { attempt: 6 });
   expect(await box.added()).toMatchObject([{ messageType: 'order.refused' }]);
 });
@@ -86,7 +87,8 @@ test('the examples of moving a backlog and keeping order run', async () => {
   await client.query(`INSERT INTO old_outbox VALUES (1, 'order.placed', 'a', '{}')`);
   const { moveBatch } = await block('migrate', 'move-backlog');
   expect([await moveBatch(client), await moveBatch(client)]).toEqual([1, 0]);
-  await (await block('keep-order', 'cancel-order')).handler({ orderId: 'a' }, box.context());
+  const { cancelOrder } = await block('keep-order', 'cancel-order');
+  await withTransaction((tools) => cancelOrder(tools, 'a'), { context: box.context() });
   expect(await box.added()).toMatchObject([
     { messageType: 'order.placed', partitionKey: 'a' },
     { messageType: 'order.cancelled', partitionKey: 'a' },
@@ -96,8 +98,14 @@ test('the examples of moving a backlog and keeping order run', async () => {
 test('the examples of typed messages run', async () => {
   const folder = extract('type-your-messages');
   const { handler: invoice } = await import(`${folder}/invoice.ts`);
-  const { handler: payments } = await import(`${folder}/payments.ts`);
-  const { handler: audit } = await import(`${folder}/audit.ts`);
+  const { messages } = await import(`${folder}/messages.ts`);
+  const payments = inboxHandler(
+    { 'payment.received': { handle: (_, { logger }) => logger.info('Paid') } },
+    { messages },
+  );
+  const audit = sqsConsumer({ messages, consumer: 'audit' }, ({ messageType }, { logger }) => {
+    if (messageType === 'invoice.created') logger.info('Invoiced');
+  });
   await (await import(`${folder}/place-order.ts`)).handler({ orderId: 'a' }, box.context());
   await box.runUntilIdle({ handlers: [invoice], consumers: [audit] });
   await box.deliver(payments, 'payment.received', { cents: 1 });

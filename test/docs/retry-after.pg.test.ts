@@ -17,7 +17,7 @@ beforeEach(async () => {
 test.each(RETRY_AFTER)(
   "the guide's handler holds its type uncharged for Retry-After: %j",
   async (header, seconds) => {
-    const { handler } = await import(`${extract('handle-failures')}/1.ts`);
+    const { handler } = await import(`${extract('handle-failures')}/charge.ts`);
     const headers = header === null ? {} : { 'Retry-After': header };
     vi.stubGlobal('fetch', async () => new Response(null, { status: 429, headers }));
     await box.deliver(handler, 'order.placed', {});
