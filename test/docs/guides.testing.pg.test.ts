@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, inject, onTestFinished, test, vi } from 'vitest';
@@ -8,15 +8,19 @@ import { extract, startProject } from '../support/guides.ts';
 
 const sqlOf = (page: string) => /^```sql\n(.*?)^```/ms.exec(readFileSync(page, 'utf8'))?.[1] ?? '';
 const tablesSql = sqlOf('docs/start.md');
+const guide = readFileSync('docs/guides/test-your-handlers.md', 'utf8');
 
 test("the example tests pass on the start guide's files and an embedded server, and print no logs or metrics", async () => {
   const cwd = startProject('run-background-jobs');
   for (const page of ['test-your-handlers', 'run-background-jobs'])
     cpSync(extract(page), cwd, { recursive: true });
+  const producerTest = /^test\('an order commits.*?^\}\);/ms.exec(guide)?.[0];
+  const itsImport = "import { handler as placeOrder } from '../functions/place-order.ts';";
+  appendFileSync(`${cwd}/test/write-invoice.test.ts`, `${itsImport}\n${producerTest}`);
   writeFileSync(`${cwd}/vitest.config.js`, 'export default { test: { globals: true, maxWorkers: 1 } };');
   const vitest = [resolve('node_modules/vitest/vitest.mjs'), 'run', '--no-color'];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, vitest, { cwd });
-  expect(stdout).toContain('9 passed (9)');
+  expect(stdout).toContain('4 passed (4)');
   expect(stdout + stderr).not.toContain('{"');
 });
 
