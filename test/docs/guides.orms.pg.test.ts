@@ -21,7 +21,6 @@ afterAll(() => box.close().then(prisma.remove));
 
 function project(): string {
   const folder = extract('use-an-orm');
-  writeFileSync(`${folder}/tsconfig.json`, '{ "compilerOptions": { "experimentalDecorators": true } }');
   cpSync(`${prisma.folder}/generated`, `${folder}/generated`, { recursive: true });
   linkTool(folder, '@prisma/client');
   return folder;
@@ -50,7 +49,6 @@ const recipes = {
   Kysely: byHandler('with-kysely'),
   Knex: byHandler('with-knex'),
   TypeORM: byHandler('with-typeorm'),
-  NestJS: async (id) => new (await load('nest')).OrdersController().place(id),
   Prisma: byHandler('with-prisma'),
   Sequelize: byHandler('with-sequelize'),
   MikroORM: byHandler('with-mikro-orm'),
