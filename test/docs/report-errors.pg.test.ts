@@ -8,9 +8,9 @@ import {
   RetryAfter,
   sqsConsumer,
   Throttled,
-} from '../../../shared/lambda/postgres/index.ts';
-import { testRelaybox } from '../../../shared/testing/index.ts';
-import { moduleOf } from '../../support/recipes.ts';
+} from '../../shared/lambda/postgres/index.ts';
+import { testRelaybox } from '../../shared/testing/index.ts';
+import { extract } from '../support/guides.ts';
 
 const box = await testRelaybox({
   url: inject('postgresUrl'),
@@ -25,7 +25,7 @@ const deliverTo = (handle: MessageHandler) =>
   box.deliver(inboxHandler({ messageType }, wrap(handle)), messageType, {});
 
 beforeEach(async () => {
-  const { reporting } = await moduleOf('report-errors', 'reporting.ts');
+  const { reporting } = await import(`${extract('trace-messages')}/reporting.ts`);
   reported = [];
   wrap = (handle) => reporting((error: unknown) => reported.push(error), handle);
   await box.reset();
