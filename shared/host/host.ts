@@ -12,7 +12,8 @@ export interface HostOptions {
   readonly pollSeconds?: number;
   /**
    * The limit for each job of a handler, from its start. For the other hosts and for a wrapped handler, it limits a
-   * whole run, as a Lambda timeout does.
+   * whole run, as a Lambda timeout does. It may be from 5 seconds to 12 hours. A job's `signal` is aborted 2.5 seconds
+   * before the limit.
    *
    * Above 110, a message's lease is renewed every 15 s. A handler at REPEATABLE READ or above that outlasts a renewal
    * then runs a second time, without using an attempt, and both runs must fit this limit. To prevent that, set
@@ -22,12 +23,13 @@ export interface HostOptions {
   readonly timeoutSeconds?: number;
   /**
    * How long running handlers may go on after a stop. They are then cancelled and their messages released, and 0 does
-   * that at once. The other hosts only finish their current step. @default 30
+   * that at once. The other hosts only finish their current step, because a call to the broker that is cut off may be sent
+   * twice. From 0 to 43200. @default 30
    */
   readonly drainSeconds?: number;
   /**
    * Serves `/health` and `/live`. Hosts in one process can share a port, and 0 picks a free one. Hosts of two copies of
-   * Relaybox cannot share one.
+   * Relaybox cannot share one. A busy handler reports twice a minute, so a failure can take about 45 seconds to show.
    * @default no server
    */
   readonly healthPort?: number;

@@ -1,4 +1,4 @@
--- Enterprise and Developer build these while writers carry on. On other editions writers wait: see docs/rds-sqlserver.md.
+-- Enterprise and Developer build these while writers carry on. On other editions writers wait: see docs/engines.md.
 -- A filtered index includes the columns that it tests for NULL, or SQL Server would look each row up to test it again.
 
 -- step: outbox due, index
