@@ -70,7 +70,7 @@ it.each(['master', 'migrator'] as const)(
         expect(await shop.billing.hasFinished('outbox')).toBe(false);
         await expect(copy.connect('app')).rejects.toMatchObject({ code: '28P01' });
       }
-      if (text.includes('planned-downtime.md#after')) {
+      if (text.includes('operations.md#after-the-downtime')) {
         await copy.connect('app');
         shop.enableAll();
         await shop.settled();

@@ -3,20 +3,26 @@ import { readFileSync } from 'node:fs';
 export interface Step {
   readonly number: number;
   readonly title: string;
-  /** Its shell blocks. */
+  /** Its shell blocks, and the one that it borrows from step 1. */
   readonly blocks: readonly string[];
 }
 
 const page = readFileSync(new URL('../../docs/guides/restore.md', import.meta.url), 'utf8');
 
+const sections = [...page.matchAll(/^### (\d+)\. (.*?)\n(.*?)(?=^##)/gms)];
+
+function blocksOf(text: string): string[] {
+  const own = [...text.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block = '']) => block);
+  if (!text.includes('[the second command of step 1]')) return own;
+  return [blocksOf(sections[0][3])[1], ...own];
+}
+
 /** The guide's numbered steps, in the page's order. */
-export const steps: readonly Step[] = [...page.matchAll(/^### (\d+)\. (.*?)\n(.*?)(?=^##)/gms)].map(
-  ([, number, title = '', text = '']) => ({
-    number: Number(number),
-    title,
-    blocks: [...text.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block = '']) => block),
-  }),
-);
+export const steps: readonly Step[] = sections.map(([, number, title = '', text = '']) => ({
+  number: Number(number),
+  title,
+  blocks: blocksOf(text),
+}));
 
 /** The commands of the step with this number. */
 export function commandsOf(number: number): string {
