@@ -7,13 +7,16 @@ import { databaseIn, newStack } from '../support/infra/findings.ts';
 
 function alarmsWith(code: string) {
   const stack = newStack();
-  const relaybox = new Relaybox(stack, 'Relaybox', { source: 'shop', database: databaseIn(stack) });
-  new Function('Aspects', 'cloudwatch', 'relaybox', code)(Aspects, cloudwatch, relaybox);
+  new Relaybox(stack, 'Relaybox', { source: 'shop', database: databaseIn(stack) });
+  new Function('Aspects', 'cloudwatch', 'stack', code)(Aspects, cloudwatch, stack);
   return Template.fromStack(stack).findResources('AWS::CloudWatch::Alarm');
 }
 
 it("the page's Aspect silences MaintainSilent, and changes nothing else", () => {
-  const [code] = /^Aspects\.of\(relaybox.*?(?=^```)/ms.exec(readFileSync('docs/metrics.md', 'utf8'));
+  const page = readFileSync('docs/metrics.md', 'utf8');
+  const [block] = /^Aspects\.of\(.*?(?=^```)/ms.exec(page);
+  const [, path] = /match `(.+?)` instead/.exec(page);
+  const code = block.replace('/Undelivered Parcels ', path);
   const expected = alarmsWith('');
   const id = Object.keys(expected).find((each) => each.includes('MaintainSilent'));
   expected[id].Properties.ActionsEnabled = false;

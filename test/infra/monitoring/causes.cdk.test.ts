@@ -53,12 +53,12 @@ describe.each(['essential', 'full'] as const)('at %s', (level) => {
     expect(alarms).toHaveProperty('FunctionErrorsProducer');
   });
 
-  it('each description fits, and its runbook section exists', () => {
-    const headings = readFileSync('docs/metrics.md', 'utf8').toLowerCase();
+  it('each description fits, and the runbook names its alarm', () => {
+    const page = readFileSync('docs/metrics.md', 'utf8').toLowerCase();
     const composites = compositesOf(stack).map(([, { Properties }]) => Properties);
     for (const { AlarmDescription } of [...Object.values(alarms), ...composites]) {
       const text = textOf(AlarmDescription);
-      expect(headings).toContain(`### ${/metrics\.md#(\S+)$/.exec(text)?.[1]}\n`);
+      expect(page).toContain(`\`${/metrics\.md#(\S+)$/.exec(text)?.[1]}\``);
       expect(text.length).toBeLessThan(900);
     }
   });
