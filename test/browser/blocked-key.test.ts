@@ -39,7 +39,7 @@ async function open(view: string) {
 
 it('names the service, and does not call a lane with blocked keys ready', async () => {
   const page = await open('overview');
-  await inspect(page, 'blocked');
+  await inspect(page);
   expect(await page.locator('.where .strong').textContent()).toBe('billing');
   expect(await page.locator('.lanes .badge').allTextContents()).toEqual(['7 blocked keys']);
   await page.setViewportSize({ width: 375, height: 812 });
@@ -50,7 +50,7 @@ it('leads from the last message of a long key to the Failed message that blocks 
   const rows = await db.rows('inbox', { partition_key: 'customer-0' });
   const ids = rows.toSorted((a, b) => Number(a.sequence) - Number(b.sequence)).map(({ id }) => String(id));
   const page = await open(`message?id=${ids.at(-1)}`);
-  await inspect(page, 'blocked-key');
+  await inspect(page);
   const head = page.locator('.queue li').first();
   expect(await head.textContent()).toBe('order.placedorder/1800Failed');
   expect(await head.getByRole('link').getAttribute('href')).toContain(ids[0]);

@@ -88,7 +88,7 @@ it('leads from a database finding to a command that fixes it', async () => {
   await page.getByRole('link', { name: 'How to fix: vacuum' }).click();
   await button(page, 'Copy command').waitFor();
   await page.setViewportSize({ width: 1280, height: 420 });
-  await inspect(page, 'fix');
+  await inspect(page);
   await page.setViewportSize({ width: 375, height: 812 });
   await inspect(page);
   await button(page, 'Copy command').click();

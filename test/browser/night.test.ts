@@ -18,7 +18,6 @@ afterAll(async () => {
 
 it.each(['light', 'dark'] as const)('every view is accessible in the %s theme', async (colorScheme) => {
   const page = await browser.newPage();
-  const named = (name: string, scheme = 'light') => (scheme === colorScheme ? name : undefined);
   await page.emulateMedia({ colorScheme });
   await page.goto(running.url.href);
   await see(page, 'problems need your attention');
@@ -27,14 +26,14 @@ it.each(['light', 'dark'] as const)('every view is accessible in the %s theme', 
   expect(await page.locator('.findings li').last().textContent()).toContain('paused by grace');
   await page.getByRole('link', { name: 'Failed', exact: true }).click();
   await see(page, '100,000 Failed messages');
-  await inspect(page, named('failed'));
+  await inspect(page);
   await page.getByRole('link', { name: 'answered 503' }).click();
   await see(page, '50+ messages');
   await inspect(page);
   await page.getByRole('row').getByRole('link').first().click();
   await button(page, 'Show payload').click();
   await see(page, '"customerId": 9007199254740993');
-  await inspect(page, named('message', 'dark'));
+  await inspect(page);
   expect(await page.locator('.queue li').allTextContents()).toEqual([
     'This messagem1Failed',
     'order.shippedm2Parked',
@@ -45,14 +44,14 @@ it.each(['light', 'dark'] as const)('every view is accessible in the %s theme', 
   );
   await button(page, 'Edit and requeue').click();
   await see(page, 'Requeue 1 message');
-  await inspect(page, named('edit'), false);
+  await inspect(page);
 });
 
 it('at 3 am, at 375 px and by keyboard: find why payments fail, requeue only the 503s, pause a destination for 2 h', async () => {
   const page = await browser.newPage();
   await page.setViewportSize({ width: 375, height: 812 });
   await page.goto(running.url.href);
-  await inspect(page, 'phone', false);
+  await inspect(page);
   await enter(page.getByRole('link', { name: 'See why: payment.requested' }));
   const group = page.locator('.groups li', { hasText: 'answered 503' });
   await enter(group.getByRole('link', { name: 'Open the latest' }));
@@ -61,7 +60,7 @@ it('at 3 am, at 375 px and by keyboard: find why payments fail, requeue only the
 
   await page.goBack();
   await tabTo(button(group, 'Requeue this group'));
-  await inspect(page, 'phone-failed', false);
+  await inspect(page);
   await page.keyboard.press('Enter');
   await enter(button(page, 'Requeue 41,000 messages'));
   await see(page, 'Requeued 41,000 messages.');
@@ -84,5 +83,5 @@ it('at 3 am, at 375 px and by keyboard: find why payments fail, requeue only the
     (await db.secondsLeft('lanes', 'paused_until_utc', { destination: 'orders', paused_by: 'ada' }))[0],
   ).toBeCloseTo(7200, -3);
   await tabTo(button(page, 'Resume orders'));
-  await inspect(page, 'phone-lanes', false);
+  await inspect(page);
 });

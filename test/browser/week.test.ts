@@ -51,7 +51,7 @@ it('which handler got slower, and what is due tonight?', async () => {
   const slower = page.getByRole('row').filter({ has: page.locator('.slower') });
   expect(await slower.textContent()).toContain('invoice.create');
   await chart(page, 'Due in the next 24 hours').getByText('subscription.renew 2,400').waitFor();
-  await inspect(page, 'traffic');
+  await inspect(page);
 });
 
 it('since when does it fail, and was that a deployment?', async () => {
@@ -67,7 +67,7 @@ it("what happened to this customer's order, and where did its time go?", async (
   const page = await overview();
   await lookUp(page, CUSTOMER);
   await page.getByRole('heading', { name: '6 messages' }).waitFor();
-  await inspect(page, 'search');
+  await inspect(page);
   await link(page, 'order-228560').first().click();
   await see(page, 'The longest step: payment.requested, 18 s failing and retrying.');
   await inspect(page, 'trace');
