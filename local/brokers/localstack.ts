@@ -31,7 +31,13 @@ const TIMEOUT_MS = 30_000;
 
 type Rule = App['rules'][number];
 
-/** The SQS, SNS and EventBridge of a running LocalStack. `endpoint` has no path. */
+/**
+ * The SQS, SNS and EventBridge of a running LocalStack. `endpoint` has no path.
+ *
+ * The account is `000000000000`, and the region `us-east-1`. Functions call LocalStack for other services too, unless
+ * they have an `AWS_ENDPOINT_URL_…` of their own. With `--secrets`, only the file answers for Secrets Manager and
+ * Parameter Store.
+ */
 export async function connectLocalStack(cleanup: Cleanup, endpoint: string): Promise<Brokers> {
   await requireServices(endpoint, ['sqs', 'sns', 'events']);
   const requestHandler = { requestTimeout: TIMEOUT_MS, throwOnRequestTimeout: true };

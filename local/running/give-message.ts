@@ -11,7 +11,10 @@ export function messageTypesOf({ functions }: App): string[] {
   return [...new Set(functions.flatMap(({ handles = [] }) => handles.flatMap((each) => each.messageTypes)))];
 }
 
-/** Adds a message to the inbox of each handler of its type, and wakes them. The payload's JSON is stored as it is. */
+/**
+ * Adds a message to the inbox of each handler of its type, and wakes them. The payload's JSON is stored as it is. Its
+ * source is `local`.
+ */
 export async function giveMessage(
   system: Pick<LocalSystem, 'app' | 'host' | 'databases' | 'databaseUrl'>,
   messageType: string,

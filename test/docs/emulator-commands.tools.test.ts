@@ -58,7 +58,7 @@ describe.skipIf(!existsSync(BASH))('commands for an emulator', () => {
     expect(reachingTheAccount(read(path))).toEqual([]);
   });
 
-  test.each(['infra/README.md', 'docs/guides/run-on-your-laptop.md'])('are found in %s', (path) => {
+  test.each(['infra/README.md', 'docs/guides/localstack.md'])('are found in %s', (path) => {
     expect(callsOf(read(path)).join()).toMatch(/cdk bootstrap.*cdk deploy.*migrate --function.*cdk destroy/);
   });
 

@@ -1,4 +1,4 @@
-/** Takes the start guide's files through the laptop guide's steps. The servers run without Docker, on free ports. */
+/** Takes the start guide's files through the guide to LocalStack. The servers run without Docker, on free ports. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { expect, inject, it, onTestFinished } from 'vitest';
