@@ -1,4 +1,12 @@
-/** Keys for a database's address. Two keys are equal only if the addresses certainly are. */
+/**
+ * Keys for a database's address. Two keys are equal only if the addresses certainly are. The checks `shared-tables` and
+ * `connections` count two addresses as one server in these cases:
+ *
+ * - They lead to the same cluster or instance of the app, directly or through a proxy that the app defines.
+ * - Their host names and ports match. In a VPC, the VPC must match too, unless the name belongs to RDS, Neon, Supabase
+ *   or Azure SQL. For Supabase's pooler, the secret or the `migrationHostname` must match too.
+ * - They are an export, an SSM parameter or a secret's value of the same name, account and region.
+ */
 import { CfnParameter, CfnResource, Reference, Stack, Stage, Token, Tokenization } from 'aws-cdk-lib';
 import type { IConstruct } from 'constructs';
 import type { Database } from '../constructs/database/database.ts';

@@ -16,7 +16,13 @@ export interface Emulator {
   stop(): Promise<void>;
 }
 
-/** The emulator at the given endpoint, or a MiniStack of our own on a free port of this machine. */
+/**
+ * The emulator at the given endpoint, or a MiniStack of our own on a free port of this machine.
+ *
+ * Unlike AWS, MiniStack enforces no IAM permissions, and makes no metrics from logs. It accepts unknown buses, invalid
+ * JSON, and batch responses with unknown ids. It gives FIFO records no group id, and limits messages to 256 KiB. It
+ * reports every resource as updated after any change, and deletes nothing when a stack is destroyed.
+ */
 export async function startEmulator(endpoint: string | undefined): Promise<Emulator> {
   if (endpoint !== undefined) {
     refuseAws(endpoint);

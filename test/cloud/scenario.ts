@@ -15,7 +15,11 @@ const NEEDS_DATABASE = { aws: 'it needs a route to the database' };
 const NEEDS_METRICS = { emulator: 'logs make no metrics there' };
 const SECOND_STACK = { aws: 'it needs a second stack and a route to the database' };
 
-/** The one list of steps, for AWS and for an emulator. */
+/**
+ * The one list of steps, for AWS and for an emulator.
+ *
+ * On AWS, invoices are counted by their `invoice.created` messages, and the example's emails are not counted.
+ */
 export function scenario(trial: Trial): Step[] {
   const { orders, pool } = trial;
   const messages = new BrokenMessages(trial);

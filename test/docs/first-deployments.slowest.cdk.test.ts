@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { Match, Template } from 'aws-cdk-lib/assertions';
 import { expect, test } from 'vitest';
 import { synthWarnings } from '../../local/assembly/warnings.ts';
+import { fenced, httpApi } from '../support/app-additions.ts';
 import { blocksIn, copyClone, saveBlocks, section } from '../support/app-page.ts';
 import { withSources } from '../support/guides.ts';
 import { scratchFolder } from '../support/scratch.ts';
@@ -12,7 +13,6 @@ import { scratchFolder } from '../support/scratch.ts';
 const ownFunctions = section('Add your own functions');
 const sqlServer = section('Start on SQL Server', 'docs/engines.md');
 const [migrate = '', instance = ''] = blocksIn(sqlServer, 'ts');
-const fenced = (code: string) => `\`\`\`ts\n${code}\`\`\`\n`;
 
 function node(cwd: string, file: string, env = {}): void {
   const { status, stdout, stderr } = spawnSync(process.execPath, [file], {
@@ -87,7 +87,7 @@ test("the app's blocks compile, and give the functions a way out", () => {
 });
 
 test('the app takes an HTTP API, and producers of other repositories', () => {
-  const { clone, synth } = cloneWith(ownFunctions + section('Keep it as your service'));
+  const { clone, synth } = cloneWith(ownFunctions + httpApi);
   const [external] =
     /relaybox\.addExternalFunction\(.*\)/.exec(readFileSync('docs/without-cdk.md', 'utf8')) ?? [];
   appendFileSync(

@@ -12,9 +12,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import { httpApi, ownTest } from '../support/app-additions.ts';
 import { commandsIn, copyClone, saveBlocks, section } from '../support/app-page.ts';
 
-const STEPS = ['Deploy it', 'Add your own functions', 'Test them', 'Keep it as your service'];
+const STEPS = ['Deploy it', 'Add your own functions'];
 /** The tests of the first tier that read cdk.json or infra/app.ts. */
 const OUR_TESTS = ['test/layers.test.ts', 'test/infra/checks/facts.context.cdk.test.ts'];
 const [typecheck = '', lint = '', testApp = ''] = commandsIn(section('Test them'));
@@ -30,7 +31,7 @@ beforeAll(() => {
   symlinkSync(resolve('test/.tools'), join(clone, 'test/.tools'), 'junction');
   // Biome cannot follow a link out of its project.
   appendFileSync(join(clone, '.gitignore'), '/test/\n');
-  saveBlocks(clone, STEPS.map((heading) => section(heading)).join(''));
+  saveBlocks(clone, STEPS.map((heading) => section(heading)).join('') + ownTest + httpApi);
   // A service soon shares a name between its functions and its stack, and looks something up.
   writeFileSync(join(clone, 'app/names.ts'), "export const SHIPPED = 'parcel.shipped';\n");
   appendFileSync(join(clone, 'infra/app.ts'), "export { SHIPPED } from '../app/names.ts';\n");

@@ -26,7 +26,12 @@ export function statementName(text: string): string {
   return `relaybox_${createHash('sha256').update(text).digest('hex').slice(0, 16)}`;
 }
 
-/** The names of one pool's prepared statements, on its direct connections or on its pooled ones. */
+/**
+ * The names of one pool's prepared statements, on its direct connections or on its pooled ones.
+ *
+ * RDS Proxy may pin a connection that has a named statement, so it gets none. If it keeps plans without pinning, names
+ * could save most of a wake's CPU. To find out, compare `plans` with `calls` in `pg_stat_statements`.
+ */
 export class StatementNames {
   readonly #route: 'direct' | 'pooled';
   readonly #names = new Map<string, string>();
