@@ -19,9 +19,9 @@ import { seesPlainConnectionAt } from '../support/engine/plain-connection.ts';
 import { createDatabaseOn } from '../support/server.ts';
 import { receiveRecords, useLocalCredentials } from '../support/topics.ts';
 
-const page = ['guides/several-services', 'recipes/copy-production', 'recipes/move-a-service']
-  .map((name) => readFileSync(`docs/${name}.md`, 'utf8'))
-  .join('\n');
+const read = (name: string): string => readFileSync(`docs/${name}.md`, 'utf8');
+const [, copyForStaging] = read('guides/restore').split('## Copy production to staging');
+const page = [read('guides/several-services'), copyForStaging, read('recipes/move-a-service')].join('\n');
 const blocks = [...page.matchAll(/^```(?:sh|sql)\n(.*?)^```/gms)].map(([, code = '']) => code);
 const block = (start: string): string =>
   blocks.find((code) => code.startsWith(start)) ?? `no block: ${start}`;
