@@ -20,7 +20,7 @@ export function whyNotHere(expected: Expectation): string | undefined {
   const { schema, installed, schemaByDefault, deployedBefore, formerSchema } = expected;
   if (formerSchema !== undefined && installed.includes(formerSchema)) {
     return stop(
-schema,
+      schema,
       `This stack names no schema, so it would use ${schema}, but the schema ${formerSchema} has Relaybox's tables. If they are this service's, set tables: { schema: '${formerSchema}' }. If they are another service's, set tables: { schema: '${schema}' }, or any name that no other service has.`,
     );
   }
@@ -31,7 +31,7 @@ schema,
       others &&
       ` It is installed in the schema ${others}. If you changed tables.schema, undo that, or follow docs/recipes/move-a-service.md.`;
     return stop(
-schema,
+      schema,
       `This stack was deployed before, but Relaybox is not installed in the schema ${schema}.${elsewhere} If the server or the database was replaced, undo that. If the tables were dropped, restore them.`,
     );
   }
@@ -42,7 +42,7 @@ schema,
 /** The refusal to recreate tables. Each of `missing` is a sentence without its full stop. */
 export function lostTables(schema: string, missing: readonly string[]): string {
   return stop(
-schema,
+    schema,
     `${missing.join('. ')}. If a table was renamed or moved, undo that. If it was dropped and you need its data, restore it.`,
   );
 }
