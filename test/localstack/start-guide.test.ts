@@ -59,7 +59,11 @@ it("the start guide's stack deploys to LocalStack, writes invoices in order with
   await query('postgres', database.url, 'ALTER TABLE invoices ADD login text DEFAULT current_user');
   await addKeyedOrders(database.url);
   await expectInvoicesInOrder(database.url, 900_000);
-  const logins = await query('postgres', database.url, "SELECT DISTINCT login FROM invoices WHERE order_id <> '123'");
+  const logins = await query(
+    'postgres',
+    database.url,
+    "SELECT DISTINCT login FROM invoices WHERE order_id <> '123'",
+  );
   expect(logins).toEqual([{ login: expect.stringMatching(/^relaybox_\w+_handler$/) }]);
 
   const [, destroy = ''] = /To remove the stack, run `(.+?)`/.exec(emulatorSteps.order) ?? [];
