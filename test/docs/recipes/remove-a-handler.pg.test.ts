@@ -2,7 +2,7 @@ import { afterAll, beforeEach, expect, inject, test } from 'vitest';
 import { Rejected } from '../../../shared/index.ts';
 import { inboxHandler, withTransaction } from '../../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../../shared/testing/index.ts';
-import { moduleOf, runCommands } from '../../support/recipes.ts';
+import { runCommands } from '../../support/recipes.ts';
 
 const box = await testRelaybox({
   url: inject('postgresUrl'),
@@ -22,7 +22,10 @@ beforeEach(async () => {
 
 test('a type without a handler holds up its key, until the empty handler takes it', async () => {
   expect(await outcomes()).toEqual(['waiting', 'waiting']);
-  const { handler } = await moduleOf('change-a-message', 'retired.ts');
+  const handler = inboxHandler({
+    'order.shipped': { handle: (_, { tx }) => tx.query("INSERT INTO shipments VALUES ('a')") },
+    'order.rated': { raw: true, handle: () => {} },
+  });
   await box.runUntilIdle({ handlers: [handler] });
   expect(await outcomes()).toEqual(['processed', 'processed']);
   expect(await box.query('SELECT order_id FROM shipments')).toEqual([{ order_id: 'a' }]);
@@ -41,7 +44,7 @@ test('discarding its pending and Failed messages frees their keys', async () => 
   await box.deliver(onlyShipped, 'order.shipped', {}, key);
   expect(await outcomes()).toEqual(['failed', 'waiting', 'waiting', 'waiting']);
 
-  const runs = await runCommands('change-a-message#Discard what is left', '--yes', '--url', box.url);
+  const runs = await runCommands('change-a-message#If the messages keep coming', '--yes', '--url', box.url);
   expect(runs.map(({ stdout }) => stdout)).toEqual(['1 discarded\n', '1 discarded\n']);
   await box.runUntilIdle({ handlers: [onlyShipped] });
   expect(await outcomes('order.shipped')).toEqual(['processed', 'processed']);
