@@ -10,13 +10,13 @@ const box = await testRelaybox({
 afterAll(() => box.close());
 beforeEach(() => box.query('TRUNCATE requests, orders RESTART IDENTITY'));
 
-async function post(given: object, afterOrder = () => {}) {
+async function post(given: object, afterOrder = () => {}, statusCode = 201) {
   const { once } = await moduleOf('repeated-requests', 'functions/once.ts');
   const request = { caller: 'a', key: 'k', path: '/orders', body: '{}', ...given };
   async function placeOrder({ tx }) {
     const { rows } = await tx.query('INSERT INTO orders DEFAULT VALUES RETURNING id');
     afterOrder();
-    return { statusCode: 201, body: String(rows[0].id) };
+    return { statusCode, body: String(rows[0].id) };
   }
   return withTransaction((tools) => once(tools, request, () => placeOrder(tools)), {
     context: box.context(),
@@ -39,5 +39,13 @@ test('a key belongs to one caller and one request', async () => {
 test('the repeat of a request that threw does the work', async () => {
   await expect(post({}, () => expect.fail('broken'))).rejects.toThrow('broken');
   expect(await post({})).toMatchObject({ statusCode: 201 });
+  expect(await box.query('SELECT id FROM orders')).toHaveLength(1);
+});
+
+test('a 400 is repeated, and a 500 is rolled back with its key', async () => {
+  await expect(post({}, undefined, 500)).rejects.toMatchObject({ name: 'WrongReturn' });
+  const refusal = await post({}, undefined, 400);
+  expect(refusal).toMatchObject({ statusCode: 400 });
+  expect(await post({})).toEqual(refusal);
   expect(await box.query('SELECT id FROM orders')).toHaveLength(1);
 });
