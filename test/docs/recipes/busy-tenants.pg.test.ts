@@ -1,14 +1,15 @@
 import { afterAll, expect, inject, test } from 'vitest';
-import { inboxHandler } from '../../../shared/lambda/postgres/index.ts';
+import { inboxHandler, withTransaction } from '../../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../../shared/testing/index.ts';
-import { moduleOf } from '../../support/recipes.ts';
 
 const box = await testRelaybox({ url: inject('postgresUrl') });
 afterAll(() => box.close());
 
 test("a tenant's job does not wait for another tenant's backlog", async () => {
-  const { handler: request } = await moduleOf('busy-tenants', 'request-report.ts');
-  for (const tenant of [...Array(20).fill('busy'), 'calm']) await request({ tenant }, box.context());
+  for (const tenant of [...Array(20).fill('busy'), 'calm']) {
+    const job = { messageType: 'report.requested', partitionKey: tenant, payload: { tenant } };
+    await withTransaction(({ inbox }) => inbox.add(job), { context: box.context() });
+  }
 
   const started: string[] = [];
   const calmStarted = Promise.withResolvers<void>();
