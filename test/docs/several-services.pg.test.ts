@@ -179,13 +179,15 @@ test('a service that moves takes its own jobs along, also from a source that the
   const { url, pool } = kept(await createDatabase());
   await succeeds('migrate', '--url', url, '--schema', 'relaybox');
   const before = await deployment(url, 'relaybox', 'billing');
-  const reminder = { source: 'billing', id: 'tomorrow' };
-  await before.receive('billing-jobs', 'charge.due', 'first');
+  const reminder = { source: 'self', id: 'tomorrow' };
+  const charge = (payload: string, { settings }: typeof before) =>
+    withTransaction(({ inbox }) => inbox.add({ messageType: 'charge.due', jobKey: 'A1', payload }), { settings });
+  await charge('first', before);
   await withTransaction(
     ({ inbox }) => inbox.add({ ...reminder, messageType: 'reminder.due', payload: {}, delaySeconds: 86_400 }),
     { settings: before.settings },
   );
-  await before.receive('billing', 'invoice.created', 'stays');
+  await before.receive('self', 'invoice.created', 'stays');
   await before.handled('invoice.created');
 
   const byType = /`(OR \(source = .*?)`/.exec(page)?.[1];
@@ -197,8 +199,10 @@ test('a service that moves takes its own jobs along, also from a source that the
   expect((await pool.query(block('SELECT source'))).rows).toMatchObject([
     { message_type: 'invoice.created' },
   ]);
-  const { settings, receive, handled } = await deployment(url, 'billing_relaybox', 'billing');
-  await receive('billing-jobs', 'charge.due', 'second');
-  expect(await handled('charge.due')).toEqual(['first', 'second']);
+  const after = await deployment(url, 'billing_relaybox', 'billing');
+  const { settings, handled } = after;
+  expect(await handled('charge.due')).toEqual(['first']);
+  await charge('second', after);
+  expect(await handled('charge.due')).toEqual(['second']);
   expect(await withTransaction(({ inbox }) => inbox.cancel(reminder), { settings })).toBe('cancelled');
 });
