@@ -1,5 +1,4 @@
-/** Follows "From a direct SDK call" in docs/guides/migrate.md, with that page's code, in and back, under traffic. */
-import { readFileSync, writeFileSync } from 'node:fs';
+/** Follows "From a direct SDK call" in docs/guides/migrate.md, in and back, under traffic. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   App,
@@ -12,13 +11,13 @@ import {
   aws_sns as sns,
 } from 'aws-cdk-lib';
 import { expect, inject, it, onTestFinished, vi } from 'vitest';
-import { handlerCode } from '../../infra/index.ts';
+import { Database, Destination, handlerCode, Relaybox } from '../../infra/index.ts';
 import { Cleanup } from '../../local/cleanup.ts';
 import { openDatabase, query } from '../../local/database/database.ts';
 import { localArn, localAws } from '../../local/stand-ins/sqs.ts';
 import { cli } from '../support/cli.ts';
-import { extract } from '../support/guides.ts';
 import { local } from '../support/local.ts';
+import { scratchFolder } from '../support/scratch.ts';
 import { BUS, existingSystem, type Order, TOPIC } from './existing-system.ts';
 
 const endpoint = inject('localstack');
@@ -30,8 +29,7 @@ it('the consumers of a running system notice neither the way in nor the way back
   const database = await openDatabase(cleanup);
   await query('postgres', database, 'CREATE TABLE orders (id text PRIMARY KEY)');
   const system = await existingSystem(endpoint);
-  const guide = extract('migrate');
-  const directCall = await loadDirectCall(guide, database);
+  const directCall = await loadDirectCall(database);
   const relaybox = (...args: string[]) => cli([...args, '--url', database, '--json']);
   const pending = async () => {
     const { lanes } = (await relaybox('status')).json() as { lanes: Record<string, { count: number }>[] };
@@ -44,7 +42,7 @@ it('the consumers of a running system notice neither the way in nor the way back
 
   // Deploy Relaybox, and replace the call. Old and new instances run side by side for a while.
   const flags = ['--localstack', endpoint, '--url', database, '--no-watch', '--port', '0', '--json'];
-  const deployed = local(['--app', await synthesise(guide, database), ...flags]);
+  const deployed = local(['--app', synthesise(database), ...flags]);
   const { http } = JSON.parse((await deployed.says(/^\{"http".*\}$/m))[0]);
   const withOutbox = async (order: Order) => {
     const answer = await fetch(`${http}/invoke/PlaceOrder`, { method: 'POST', body: JSON.stringify(order) });
@@ -111,7 +109,7 @@ function startTraffic(first: Version) {
 }
 
 /** The function as it was, with the variables that its own deployment gave it. */
-async function loadDirectCall(guide: string, DATABASE_URL: string): Promise<Version> {
+async function loadDirectCall(DATABASE_URL: string): Promise<Version> {
   const variables = {
     DATABASE_URL,
     BUS_NAME: BUS,
@@ -124,41 +122,41 @@ async function loadDirectCall(guide: string, DATABASE_URL: string): Promise<Vers
     AWS_SECRET_ACCESS_KEY: 'test',
   };
   for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
-  const file = `${guide}/direct-call.ts`;
-  writeFileSync(file, `${readFileSync(file, 'utf8')}\nexport { pool };`);
-  const { handler, pool } = await import(file);
+  const { handler, pool } = await import('./adoption/direct-call.ts');
   onTestFinished(() => pool.end());
   return handler;
 }
 
-/** A stack with the new version of the function and the guide's construct. The bus and the topic are not its own. */
-async function synthesise(guide: string, DATABASE_URL: string): Promise<string> {
-  const file = `${guide}/add-relaybox.ts`;
-  const parameters = '{ cluster, bus, topic, alarmTopic, placeOrderFunction }';
-  writeFileSync(
-    file,
-    `${readFileSync(file, 'utf8').replace('\n\n', `\nexport function add(${parameters}) {\n`)}}`,
-  );
-  const app = new App({ outdir: `${guide}/cdk.out` });
+/** A stack with the new version of the function, and the construct. The bus and the topic are not its own. */
+function synthesise(DATABASE_URL: string): string {
+  const app = new App({ outdir: scratchFolder() });
   const stack = new Stack(app, 'Adopting');
   const vpc = new ec2.Vpc(stack, 'Vpc', { natGateways: 1, maxAzs: 2 });
-  (await import(file)).add.call(stack, {
-    cluster: new rds.DatabaseCluster(stack, 'Cluster', {
-      engine: rds.DatabaseClusterEngine.auroraPostgres({ version: rds.AuroraPostgresEngineVersion.VER_16_6 }),
-      writer: rds.ClusterInstance.serverlessV2('Writer'),
-      vpc,
-    }),
-    bus: events.EventBus.fromEventBusArn(stack, 'Bus', localArn('events', `event-bus/${BUS}`)),
-    topic: sns.Topic.fromTopicArn(stack, 'Topic', localArn('sns', TOPIC)),
-    alarmTopic: new sns.Topic(stack, 'Alarms'),
-    placeOrderFunction: new lambda.Function(stack, 'PlaceOrder', {
-      code: handlerCode(`${guide}/with-outbox.ts`),
-      handler: 'index.handler',
-      runtime: lambda.Runtime.NODEJS_24_X,
-      timeout: Duration.seconds(120),
-      environment: { DATABASE_URL },
-      vpc,
-    }),
+  const cluster = new rds.DatabaseCluster(stack, 'Cluster', {
+    engine: rds.DatabaseClusterEngine.auroraPostgres({ version: rds.AuroraPostgresEngineVersion.VER_16_6 }),
+    writer: rds.ClusterInstance.serverlessV2('Writer'),
+    vpc,
   });
+  const bus = events.EventBus.fromEventBusArn(stack, 'Bus', localArn('events', `event-bus/${BUS}`));
+  const topic = sns.Topic.fromTopicArn(stack, 'Topic', localArn('sns', TOPIC));
+  const relaybox = new Relaybox(stack, 'Relaybox', {
+    source: 'shop',
+    database: Database.fromCluster(cluster, { databaseName: 'app' }),
+    logins: true,
+    destinations: {
+      events: Destination.eventBus(bus, { format: 'plain', keyed: false }),
+      notifications: Destination.topic(topic, { format: 'plain', keyed: false }),
+    },
+    alarmTopic: new sns.Topic(stack, 'Alarms'),
+  });
+  const placeOrder = new lambda.Function(stack, 'PlaceOrder', {
+    code: handlerCode('test/localstack/adoption/with-outbox.ts'),
+    handler: 'index.handler',
+    runtime: lambda.Runtime.NODEJS_24_X,
+    timeout: Duration.seconds(120),
+    environment: { DATABASE_URL },
+    vpc,
+  });
+  relaybox.grantProduce(placeOrder, { maxConcurrency: 10, connections: 1 });
   return app.synth().directory;
 }
