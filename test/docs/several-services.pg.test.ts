@@ -181,7 +181,9 @@ test('a service that moves takes its own jobs along, also from a source that the
   const before = await deployment(url, 'relaybox', 'billing');
   const reminder = { source: 'self', id: 'tomorrow' };
   const charge = (payload: string, { settings }: typeof before) =>
-    withTransaction(({ inbox }) => inbox.add({ messageType: 'charge.due', jobKey: 'A1', payload }), { settings });
+    withTransaction(({ inbox }) => inbox.add({ messageType: 'charge.due', jobKey: 'A1', payload }), {
+      settings,
+    });
   await charge('first', before);
   await withTransaction(
     ({ inbox }) => inbox.add({ ...reminder, messageType: 'reminder.due', payload: {}, delaySeconds: 86_400 }),

@@ -9,7 +9,9 @@ const [events, sns] = [new EventBridgeClient(), new SNSClient()];
 export async function handler(order: { orderId: string; region: string }): Promise<void> {
   await pool.query('INSERT INTO orders (id) VALUES ($1)', [order.orderId]);
   const body = JSON.stringify(order);
-  const Entries = [{ EventBusName: process.env.BUS_NAME, Source: 'shop', DetailType: 'OrderPlaced', Detail: body }];
+  const Entries = [
+    { EventBusName: process.env.BUS_NAME, Source: 'shop', DetailType: 'OrderPlaced', Detail: body },
+  ];
   await events.send(new PutEventsCommand({ Entries }));
   const MessageAttributes = { region: { DataType: 'String', StringValue: order.region } };
   await sns.send(new PublishCommand({ TopicArn: process.env.TOPIC_ARN, Message: body, MessageAttributes }));

@@ -12,7 +12,12 @@ export async function handler(order: { orderId: string; region: string }): Promi
     await client.query('INSERT INTO orders (id) VALUES ($1)', [order.orderId]);
     await outbox.add(client, [
       { destination: 'events', messageType: 'OrderPlaced', payload: order },
-      { destination: 'notifications', messageType: 'OrderPlaced', payload: order, headers: { region: order.region } },
+      {
+        destination: 'notifications',
+        messageType: 'OrderPlaced',
+        payload: order,
+        headers: { region: order.region },
+      },
     ]);
     await client.query('COMMIT');
   } catch (error) {
