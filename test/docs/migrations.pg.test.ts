@@ -7,7 +7,6 @@ import { createMigratedDatabase } from '../support/migrated.ts';
 import { LONG_MS } from '../support/patience.ts';
 import { projectFolder } from '../support/project-folder.ts';
 
-
 const db = await createMigratedDatabase();
 afterAll(() => closeConnections().then(db.drop));
 

@@ -126,11 +126,7 @@ test('a stack with the pasted function moves to the folder by the recipe, and ke
 
   await synthWith(
     'moved',
-    String(
-      /relaybox\.addMigration\([^`]*baseline[^`]*/.exec(
-        readFileSync('docs/migrations.md', 'utf8'),
-      ),
-    ),
+    String(/relaybox\.addMigration\([^`]*baseline[^`]*/.exec(readFileSync('docs/migrations.md', 'utf8'))),
   );
   await says(/Reloaded/);
   expect(await rows('SELECT o.id, m.name FROM orders AS o, relaybox_migrations AS m')).toEqual([

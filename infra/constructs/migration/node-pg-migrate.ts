@@ -14,8 +14,7 @@ import { upHalfOf } from '../../../shared/migrations/tools/node-pg-migrate.ts';
 import { ownCodeOf } from '../bundling/bundler.ts';
 
 const FILTER = /\b(?:ignorePattern|useGlob|migrationLoaderStrategies|readdir|glob)|[{,]file[:,}]/;
-const MOVE =
-  'Or let Relaybox apply the folder: docs/migrations.md#a-database-that-has-the-tables';
+const MOVE = 'Or let Relaybox apply the folder: docs/migrations.md#a-database-that-has-the-tables';
 /** Reads only the markers of a script. */
 const MARKERS: ScriptSyntax = { ...psql, command: /(?!)/, finish: (steps) => steps.flatMap(statementsOf) };
 
