@@ -141,9 +141,7 @@ export interface Latency {
 }
 
 export interface Report {
-  /** The size of the run, the machine and the versions. */
-  readonly machine: string;
-  /** The same, with the speed of the simulated network. */
+  /** The size of the run, the machine, the versions and the speed of the simulated network. */
   readonly setup: string;
   readonly limits: readonly Limit[];
   readonly figures: readonly Figure[];
