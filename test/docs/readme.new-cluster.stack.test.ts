@@ -24,8 +24,8 @@ const creating = withProp('migration: { createDatabase: true }');
 async function placeOrder({ invoke, sqs }: Deployed, orderId: string): Promise<void> {
   await invoke('RelayboxPlaceOrderFunction', { orderId });
   await invoke('RelayboxRelayFunction');
-  const Records = await sqs.records(sqs.queue('RelayboxIngestshopfifoQueue.fifo'));
-  await invoke('RelayboxIngestshopfifoFunction', { Records });
+  const Records = await sqs.records(sqs.queue('RelayboxInboxordersQueue.fifo'));
+  await invoke('RelayboxInboxordersFunction', { Records });
   await invoke('RelayboxWriteInvoiceFunction');
 }
 
