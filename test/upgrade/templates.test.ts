@@ -9,8 +9,22 @@ import { LAYOUTS, type Layout, splitService } from '../support/infra/split-servi
 // The stacks have made-up ids, which the CDK's validation refuses.
 process.env['CDK_VALIDATION'] = 'false';
 
-/** Parts of the logical ids, and of the names of layouts, that this version changes on purpose. Empty it after a release. */
-const CHANGED: readonly string[] = [];
+/** Parts of the names of resources, properties, policies and layouts that this version changes on purpose. Empty it after a release. */
+const CHANGED: readonly string[] = [
+  'RelayboxMonitoring',
+  'Tracing',
+  'MaximumConcurrency',
+  'maxReceiveCount',
+  'RELAYBOX_DESTINATION_LIMITS',
+  'RELAYBOX_FORMER_SCHEMA',
+  'RELAYBOX_HANDLER_PARALLELISM',
+  'RELAYBOX_LATE_SECONDS',
+  'RELAYBOX_LOGINS',
+  'RELAYBOX_OUTBOX_RETENTION_DAYS',
+  'RELAYBOX_SCHEMA',
+  'RELAYBOX_SERVICE_NAME',
+  'RELAYBOX_UNORDERED',
+];
 
 /** Of an asset, of a Lambda version, and of a migration's settings. */
 const HASH = /[0-9a-f]{64}|[0-9a-f]{32}\b|\([0-9a-f]{8}\)/g;
@@ -18,8 +32,11 @@ const HASH = /[0-9a-f]{64}|[0-9a-f]{32}\b|\([0-9a-f]{8}\)/g;
 const isChanged = (name: string): boolean => CHANGED.some((part) => name.includes(part));
 
 function comparable(resources: Resources): Resources {
-  const kept = Object.entries(resources).filter(([id]) => !isChanged(id));
-  return JSON.parse(JSON.stringify(Object.fromEntries(kept)).replace(HASH, ''));
+  const kept = JSON.stringify(resources, (name, value) => {
+    if (name === 'Policies') return value.filter(({ PolicyName }) => !isChanged(PolicyName));
+    return isChanged(name) ? undefined : value;
+  });
+  return JSON.parse(kept.replace(HASH, ''));
 }
 
 test('the stacks of the last release keep their templates, but for hashes', async () => {
