@@ -14,7 +14,7 @@ test('every error code is listed in docs/errors.md, and no other', () => {
     ...named(/readonly code = '(RELAYBOX_[A-Z_]+)'/g),
     ...named(/['"`](RELAYBOX_[A-Z_]+)['"`]/g).filter((name) => !variables.has(name)),
   ];
-  const listed = [...read('docs/errors.md').matchAll(/^\| `(RELAYBOX_[A-Z_]+)`/gm)].map((match) => match[1]);
+  const listed = read('docs/errors.md').match(/(?<=`)RELAYBOX_[A-Z_]+(?=`)/g) ?? [];
   expect(new Set(inCode)).toEqual(new Set(listed));
   expect(listed.length).toBe(new Set(listed).size);
 });

@@ -34,7 +34,7 @@ test('a code hides its own warning, and no other', async () => {
 
 test('the manual lists each code', () => {
   const codesIn = (text: string) => [...new Set(text.match(/RELAYBOX_\w+/g))].sort();
-  const [section] = /^## Warnings$.*?^## /ms.exec(readFileSync('docs/errors.md', 'utf8'));
+  const [section] = /^## Warnings$.*/ms.exec(readFileSync('docs/errors.md', 'utf8'));
   expect(codesIn(section)).toHaveLength(2);
   expect(codesIn(section)).toEqual(codesIn(readFileSync('shared/core/warn.ts', 'utf8')));
 });
