@@ -30,12 +30,14 @@ export type ReadResult = { readonly message: ReadMessage } | Unreadable;
 export interface EnvelopeOptions {
   /**
    * Whether `{ metadata, data }` needs Relaybox's mark. Choose `optional` if your own programs send that format without
-   * it. Events from a Relaybox relay are recognised either way.
+   * it. Every such object with a `metadata.id` then counts as Relaybox's. Events from a Relaybox relay are recognised
+   * either way. The mark does not authenticate the sender.
    * @default `RELAYBOX_ENVELOPE_MARK`, or `required`
    */
   readonly envelopeMark?: 'required' | 'optional' | undefined;
   /**
-   * Whether the group of a FIFO message becomes its partition key, if the message names none.
+   * Whether the group of a FIFO message becomes its partition key, if the message names none. With `key`, a Failed
+   * message blocks its group. With `ignore`, a group's messages run in parallel.
    * @default `RELAYBOX_FIFO_GROUP`, or `key`
    */
   readonly fifoGroup?: 'key' | 'ignore' | undefined;

@@ -4,7 +4,7 @@ import { asObject, type JsonObject, stringsOf } from './json.ts';
 /** A body and its attributes, without the SNS notification that may have been around them. */
 export interface Unwrapped {
   readonly body: string;
-  /** The message attributes that have a text value. */
+  /** The message attributes that have a text value, and `relaybox-metadata` in base64. */
   readonly attributes: Headers;
   /** `sns-message-id`, `sns-topic-arn`, `sns-subject` and `sns-timestamp`, if there was a notification. */
   readonly headers: Headers;
