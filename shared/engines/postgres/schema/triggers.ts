@@ -22,7 +22,10 @@ const HARMLESS = new RegExp(
   'gi',
 );
 
-/** The triggers on these tables that may copy whole rows. That includes each one in a language that we cannot read. */
+/**
+ * The triggers on these tables that may copy whole rows. That includes each one in a language that we cannot read. It
+ * misses a copy in another function that gets only the row's id, and a trigger on a single partition.
+ */
 export async function copyingTriggers(database: Database, tables: readonly string[]): Promise<Trigger[]> {
   const { rows } = await database.query(TRIGGERS, [tables]);
   return rows
