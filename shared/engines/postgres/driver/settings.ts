@@ -45,6 +45,10 @@ function shields(settings: Settings): { readonly direct: Shield; readonly pooled
   };
 }
 
+/**
+ * Any user who can create a function in a schema on the path could run code as our login (CVE-2018-1058). `outbox.add`
+ * runs with the application's path instead, so it names the schema of everything that it uses.
+ */
 const search_path = 'pg_catalog, pg_temp';
 
 export const CATALOG_ONLY = setLocal({ search_path }).join();
