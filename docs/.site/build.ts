@@ -10,7 +10,6 @@ rmSync('pages', { recursive: true, force: true });
 copyPages();
 writeHomePage();
 await writeApiReference();
-writeExportsPage();
 await build('.');
 checkAnchors();
 
@@ -51,32 +50,6 @@ function writePage(page: string, source: string): void {
     });
   mkdirSync(join('pages', dirname(page)), { recursive: true });
   writeFileSync(join('pages', page), text);
-}
-
-/** In the repository, an export links to its source. Here it links to its section on its entry point's page. */
-function writeExportsPage(): void {
-  const sections = readFileSync('../exports.md', 'utf8').split(/^(?=## )/m);
-  const linked = sections.map((section) => {
-    const entry = /^## (\S+)/.exec(section)?.[1];
-    return section.replace(/\[`(\w+)`\]\((\.\.\/[^)]+)\)/g, (_, name, source) => {
-      if (isFromAnotherPackage(name, source)) return `\`${name}\``;
-      const page = `api/${entry}.md`;
-      return `[\`${name}\`](${page}#${anchorOf(page, name)})`;
-    });
-  });
-  writePage('exports.md', linked.join(''));
-}
-
-/** TypeDoc writes no section for such a type, so there is nothing to link to. */
-function isFromAnotherPackage(name: string, source: string): boolean {
-  const reExport = new RegExp(`^export type \\{[^}]*\\b${name}\\b[^}]*\\} from '[^.]`, 'm');
-  return reExport.test(readFileSync(join('..', source), 'utf8'));
-}
-
-/** TypeDoc numbers the anchors of names that repeat, and writes each anchor above its heading. */
-function anchorOf(page: string, name: string): string {
-  const heading = new RegExp(`<a id="([^"]+)"></a>\\s+### (?:\`abstract\` )?${name}\\b`);
-  return heading.exec(readFileSync(join('pages', page), 'utf8'))?.[1] ?? name.toLowerCase();
 }
 
 /** A hero replaces the title of docs/index.md, and the closing note on building the site is left out. */

@@ -2,8 +2,11 @@ import { defaults } from './defaults.ts';
 
 /** Exponential backoff settings. */
 export interface Backoff {
+  /** The first wait, from 0 to 86,400. */
   readonly firstSeconds: number;
+  /** How many times as long each further wait is, from 1 to 100. */
   readonly factor: number;
+  /** The longest wait, from 0 to 604,800. */
   readonly maxSeconds: number;
 }
 

@@ -299,6 +299,23 @@ describe('a handler', () => {
     });
   });
 
+  it('has a lease and a wake queue that follow its timeout', () => {
+    const { stack, ...rest } = world();
+    relayboxIn({ stack, ...rest }).addHandler('OrderPlaced', {
+      messageType: 'order.placed',
+      code: inline,
+      memorySize: 512,
+      timeout: Duration.minutes(2),
+    });
+    const template = Template.fromStack(stack);
+    template.hasResourceProperties('AWS::Lambda::Function', {
+      MemorySize: 512,
+      Timeout: 120,
+      Environment: { Variables: { RELAYBOX_MESSAGE_LEASE_SECONDS: '130' } },
+    });
+    template.hasResourceProperties('AWS::SQS::Queue', { VisibilityTimeout: 720 });
+  });
+
   it('is woken by the ingests and handlers of its consumer, and by an operator', () => {
     const { stack, ...rest } = world();
     const relaybox = relayboxIn(

@@ -1,4 +1,4 @@
-/** Reads declarations and their doc comments from source files, for the pages that are generated from them. */
+/** Reads declarations and their doc comments from source files. */
 import { readFileSync } from 'node:fs';
 import { type ESTree, parseSync } from 'vite';
 
@@ -18,7 +18,8 @@ export interface Prop extends Doc {
 export interface Interface extends Doc {
   readonly name: string;
   readonly props: readonly Prop[];
-  readonly bases: readonly { readonly name: string; readonly omitted: readonly string[] }[];
+  /** As they are written, such as `Omit<UserCode, 'function'>`. */
+  readonly bases: readonly string[];
 }
 
 /** A function, or a class's public constructor or method. */
@@ -54,11 +55,6 @@ export function readDeclarations(files: readonly string[]): Declarations {
   return found;
 }
 
-/** A parameter as the pages name it. */
-export function parameterName({ name, type }: Call['parameters'][number]): string {
-  return type.endsWith('Props') ? 'props' : name;
-}
-
 const isPublic = ({ tags }: Doc): boolean => !tags.has('internal');
 
 /** One parsed file. */
@@ -92,11 +88,7 @@ export class Source {
       const types = this.types(member.typeAnnotation.typeAnnotation);
       return [{ ...this.doc(member), name: this.text(member.key), optional: member.optional, types }];
     });
-    const bases = heritage.map(({ expression, typeArguments }) => {
-      const [base, keys] = this.text(expression) === 'Omit' ? (typeArguments?.params ?? []) : [];
-      const omitted = keys ? this.types(keys).map((key) => key.slice(1, -1)) : [];
-      return { name: this.text(base ?? expression), omitted };
-    });
+    const bases = heritage.map((base) => this.text(base));
     return { ...doc, name: id.name, props: props.filter(isPublic), bases };
   }
 

@@ -8,8 +8,6 @@ export interface Declared extends Doc {
   /** The file that declares it, from the repository's root. */
   readonly file: string;
   readonly node: ESTree.Node;
-  /** True if `export type` names it. Programs then cannot use a class as a value. */
-  readonly typeOnly?: boolean;
 }
 
 const sources = new Map<string, Source>();
@@ -18,12 +16,6 @@ export function sourceOf(file: string): Source {
   const source = sources.get(file) ?? new Source(file);
   sources.set(file, source);
   return source;
-}
-
-export function isType({ node, typeOnly }: Declared): boolean {
-  if (typeOnly) return true;
-  if (node.type === 'ExportNamedDeclaration') return node.exportKind === 'type';
-  return node.type === 'TSInterfaceDeclaration' || node.type === 'TSTypeAliasDeclaration';
 }
 
 /** Everything that a file exports, in its order. Of several declarations with one name, the first counts. */
@@ -64,8 +56,7 @@ function exportedBy(file: string, statement: ESTree.Node): Declared[] {
       return { ...source.doc(statement), name: source.text(specifier.exported), file, node: statement };
     const found = statement.source ? imported(file, statement.source.value, local) : lookUp(file, local);
     if (!found) throw new Error(`${file} exports ${local}, but its declaration was not found.`);
-    const typeOnly = found.typeOnly || [statement.exportKind, specifier.exportKind].includes('type');
-    return { ...found, name: source.text(specifier.exported), typeOnly };
+    return { ...found, name: source.text(specifier.exported) };
   });
 }
 

@@ -16,6 +16,7 @@ const form: UrlForm = {
       require: { tls: true },
       disable: { tls: false, declinesTls: true },
     },
+    // A `pg` client that the application creates from the same URL ignores this one.
     hostaddr: 'address',
     pgbouncer: { true: { proxy: true }, false: {} },
     // The channel is bound whenever the server offers it.
