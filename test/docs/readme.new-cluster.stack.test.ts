@@ -71,7 +71,9 @@ test('the producer cannot drop a table, read a payload or create a role', async 
     'SELECT payload FROM relaybox.inbox_messages',
     'CREATE ROLE intruder',
   ])
-    await expect(query('postgres', url, statement), statement).rejects.toThrow(/permission denied|must be owner/);
+    await expect(query('postgres', url, statement), statement).rejects.toThrow(
+      /permission denied|must be owner/,
+    );
 });
 
 test('a mistyped name beside another database fails, and the error names that one', async () => {

@@ -6,7 +6,15 @@ import { identities } from '../releases/stacks.ts';
 import { asAdmin, createEmptyDatabase } from '../support/database.ts';
 import { Stack, type Template } from './cloudformation.ts';
 import { Lambda } from './lambda.ts';
-import { example, type Files, readme, readyMadeApp, startGuide, synthesise, withContext } from './user-apps.ts';
+import {
+  example,
+  type Files,
+  readme,
+  readyMadeApp,
+  startGuide,
+  synthesise,
+  withContext,
+} from './user-apps.ts';
 
 // The CDK's CloudFormation rules take seconds to load, and other tests run them.
 process.env['CDK_VALIDATION'] = 'false';
@@ -39,9 +47,16 @@ const APPS: Record<string, UserApp> = {
       edit: editing('lib/shop-stack.ts', (code) => code.replace("'Relaybox', {", '$& logins: false,')),
     },
   },
-  'the jobs example': { files: example(last, 'jobs', { paymentsUrl: 'https://pay.example' }), stack: 'Billing' },
+  'the jobs example': {
+    files: example(last, 'jobs', { paymentsUrl: 'https://pay.example' }),
+    stack: 'Billing',
+  },
   'the shop example': { files: example(last, 'shop'), stack: 'Staging-Orders' },
-  'the serverless example': { files: serverless, stack: 'orders-relaybox', prepare: serverless['tables.sql'] },
+  'the serverless example': {
+    files: serverless,
+    stack: 'orders-relaybox',
+    prepare: serverless['tables.sql'],
+  },
   'the ready-made app': { files: readyMadeApp(last), stack: 'Relaybox' },
   'the ready-made app with the example and an inbox': {
     files: readyMadeApp(last, { 'relaybox:example': true, 'relaybox:inboxes': [{ source: 'payments' }] }),
@@ -107,10 +122,13 @@ test.each(Object.entries(APPS))('%s upgrades with at most one step, and loses no
   expect(await stack.deploy(before[app.stack])).toEqual({ status: 'COMPLETE', events: expect.anything() });
   const maintain = stack.find(/MaintainFunction[0-9A-F]{8}$/);
   const schema = lambda.functions.get(maintain)?.variables['RELAYBOX_SCHEMA'] ?? 'public';
-  await pool.query(`SELECT ${schema}.relaybox_add('orders', 'order.placed', '{}') FROM generate_series(1, 3)`);
+  await pool.query(
+    `SELECT ${schema}.relaybox_add('orders', 'order.placed', '{}') FROM generate_series(1, 3)`,
+  );
   const rights = await rightsIn(pool);
 
-  if (app.step) await expect(synthesise(app.files, '.').then(() => 'no error')).rejects.toThrow(app.step.says);
+  if (app.step)
+    await expect(synthesise(app.files, '.').then(() => 'no error')).rejects.toThrow(app.step.says);
   const after = await synthesise(app.step?.edit(app.files) ?? app.files, '.');
 
   for (const [name, template] of Object.entries(before)) {

@@ -1,14 +1,6 @@
 /** The apps that a release tells its users to write. Each is synthesised as it stands there, with any release's package. */
 import { execFile } from 'node:child_process';
-import {
-  globSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
@@ -103,6 +95,9 @@ export async function synthesise(files: Files, release: string): Promise<Record<
   await promisify(execFile)(process.execPath, [app.replace('node ', '')], { cwd: folder, env });
   const stacks = new CloudAssembly(CDK_OUTDIR).stacksRecursively;
   return Object.fromEntries(
-    stacks.map(({ stackName, template }) => [stackName, { folder: CDK_OUTDIR, resources: template.Resources }]),
+    stacks.map(({ stackName, template }) => [
+      stackName,
+      { folder: CDK_OUTDIR, resources: template.Resources },
+    ]),
   );
 }

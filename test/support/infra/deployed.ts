@@ -30,7 +30,8 @@ export async function deployed(
   onTestFinished(() => sqs.stop());
   const resources = new Resolver([stack], { sqsUrl: sqs.endpoint, shared: false }).resources();
   const named = (name: string) => resources.filter((each) => each.name === name)[0];
-  for (const { type, name } of resources) if (type === 'AWS::SQS::Queue') await sqs.createQueue(name, { fifo: name.endsWith('.fifo') });
+  for (const { type, name } of resources)
+    if (type === 'AWS::SQS::Queue') await sqs.createQueue(name, { fifo: name.endsWith('.fifo') });
   await serveSecrets((name) => loginIn(named(name)));
   const ofLambda = {
     AWS_REGION: localAws.region,
