@@ -29,7 +29,10 @@ export interface HostOptions {
   readonly drainSeconds?: number;
   /**
    * Serves `/health` and `/live`. Hosts in one process can share a port, and 0 picks a free one. Hosts of two copies of
-   * Relaybox cannot share one. A busy handler reports twice a minute, so a failure can take about 45 seconds to show.
+   * Relaybox cannot share one. A busy handler reports twice a minute, so a failure can take about 45 seconds to show,
+   * and a recovery 30. A database that stops answering shows only once the running messages have timed out.
+   *
+   * A worker counts as healthy until its first report. A failing one logs the cause, and tries again at least every 30 s.
    * @default no server
    */
   readonly healthPort?: number;
