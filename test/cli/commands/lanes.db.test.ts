@@ -1,5 +1,6 @@
-import { afterAll, beforeEach, expect, it } from 'vitest';
+import { afterAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { cli, cliMain, startNode } from '../../support/cli.ts';
+import { enter, startConsoleProcess } from '../../support/console.ts';
 import { engine } from '../../support/engine/engine.ts';
 import { failedColumns, operatingOn } from '../../support/engine/operations.ts';
 import { daysAgo } from '../../support/engine/values.ts';
@@ -49,9 +50,21 @@ it.each([
   },
 );
 
+const screen = 'data:text/javascript,process.stdout.isTTY = process.stderr.isTTY = true';
+
 it('prints no audit record beside an answer on a screen', async () => {
-  const screen = 'data:text/javascript,process.stdout.isTTY = process.stderr.isTTY = true';
   const id = await row(failedColumns());
   const { ended } = startNode(['--import', screen, cliMain(), 'requeue', id, '--yes', '--url', db.url], {});
   expect(await ended).toMatchObject({ stdout: '1 requeued\n', stderr: '' });
+});
+
+it('the console prints its audit records on a screen too, because nothing else keeps them', async () => {
+  const running = await startConsoleProcess(['--url', db.url], {
+    NODE_OPTIONS: `--import=${encodeURI(screen)}`,
+  });
+  onTestFinished(async () => void (await running.stop()));
+  const ids = [await row(failedColumns())];
+  await (await enter(running)).ask({ command: 'discard', ids, by: 'ada', reason: 'junk' });
+  await running.stop();
+  expect(running.output()).toMatch(/"Operator action".*"discard".*"ada"/);
 });
