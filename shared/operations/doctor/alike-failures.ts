@@ -4,7 +4,7 @@
  */
 import { type Found, nextStep } from '../port/findings.ts';
 import type { Operations } from '../port/port.ts';
-import { recentIn } from '../reading/throughput.ts';
+import { recentIn, uncountedAmong } from '../reading/throughput.ts';
 import {
   type Box,
   type Count,
@@ -105,9 +105,14 @@ async function withoutSuccess(
   if (groups.length === 0) return [];
   const processedIn = await recentIn(store, box);
   // A count that was cut short proves nothing.
-  return acrossLanes(
-    groups.filter(({ lanes }) => lanes.map(processedIn).every(({ count, more }) => count === 0 && !more)),
+  const quiet = groups.filter(({ lanes }) =>
+    lanes.map(processedIn).every(({ count, more }) => count === 0 && !more),
   );
+  const isUncounted = await uncountedAmong(
+    store,
+    quiet.flatMap(({ lanes }) => lanes),
+  );
+  return acrossLanes(quiet.filter(({ lanes }) => !lanes.some(isUncounted)));
 }
 
 function groupsIn(lane: LaneName, reasons: readonly (string | null)[]): Alike[] {

@@ -1,14 +1,19 @@
-import { afterAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { batchFailureReason } from '../../../../shared/core/batch-failure.ts';
 import { Deadline } from '../../../../shared/core/deadline.ts';
 import { NotYet, Rejected, RetryAfter, Throttled, Unavailable } from '../../../../shared/core/errors.ts';
+import { relayFor } from '../../../../shared/lambda/functions/relay.ts';
+import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { RECENT_ROWS } from '../../../../shared/operations/reading/throughput.ts';
 import { countLimit } from '../../../../shared/operations/responses/index.ts';
 import { failureCount } from '../../../../shared/operations/wording/waits.ts';
+import { nullPublisher } from '../../../bench/contenders/relay.ts';
 import { cli } from '../../../support/cli.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { handlingOn } from '../../../support/engine/handling.ts';
+import { lambdaEngine } from '../../../support/engine/lambda.ts';
 import { operatingOn } from '../../../support/engine/operations.ts';
+import { settingsAt } from '../../../support/engine/tour.ts';
 import { secondsFromNow } from '../../../support/engine/values.ts';
 import { claimRequest, inboxRow } from '../../../support/inbox-rows.ts';
 
@@ -301,6 +306,25 @@ it.each([
     ]);
     await db.insert('inbox', { message_type: 'pay', state: 2, processed_at_utc: secondsFromNow(0) });
     expect(await told()).toEqual([]);
+  },
+);
+
+it.each([
+  ['keep', 1],
+  ['delete', 0],
+  ['archive', 0],
+] as const)(
+  'the doctor takes an outbox without Processed rows for stuck only if it keeps them: %s',
+  async (afterSuccess, findings) => {
+    onTestFinished(closeConnections);
+    const destinations = new Map([['orders', nullPublisher]]);
+    await relayFor(lambdaEngine)({ settings: settingsAt(db.url), destinations, relay: { afterSuccess } })({});
+    await db.insert('outbox', {
+      retry_count: 1,
+      last_error: 'No route',
+      next_attempt_at_utc: secondsFromNow(3_600),
+    });
+    expect((await alike()).filter(({ what }) => what.includes('No route'))).toHaveLength(findings);
   },
 );
 
