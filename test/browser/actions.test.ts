@@ -92,6 +92,23 @@ it('ends the wait of a retry, and says what still holds it up', async () => {
   ]);
 });
 
+it.each([
+  ['Requeue', 'Requeue 1 message', { state: 3, processed_at_utc: secondsFromNow(-60) }],
+  ['Replay', 'Replay this message', processed],
+])(
+  'names the pause that holds a message up after a %s, and promises no start',
+  async (verb, yes, columns) => {
+    const id = await row(columns);
+    await ask({ command: 'pause', destination: 'orders', by: 'grace', reason: 'INC-12' });
+    const page = await open(id);
+    await button(page, verb).click();
+    await page.getByLabel('Reason').fill('fixed');
+    await button(page, yes).click();
+    const result = page.getByRole('status').getByText(/paused by grace/);
+    expect(await result.textContent()).not.toContain('Processing starts');
+  },
+);
+
 it('says why, and cannot be confirmed, if the message changed after the page was loaded', async () => {
   const id = await row(processed);
   const page = await open(id);

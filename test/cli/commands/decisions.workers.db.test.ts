@@ -1,59 +1,16 @@
 /** The real maintain function wakes real workers after each of a command's requests. */
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { seeded } from '../../../local/demo/random.ts';
-import { maintainFor } from '../../../shared/lambda/functions/maintain.ts';
-import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
-import { readSettings } from '../../../shared/lambda/settings/environment.ts';
+import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { State } from '../../../shared/message/message.ts';
-import { keyedBacklog } from '../../shared/operations/changing/keyed-backlog.ts';
-import { cli, fakeLambda } from '../../support/cli.ts';
+import { wakingFunction } from '../../shared/operations/changing/waking-function.ts';
+import { cli } from '../../support/cli.ts';
 import { engine } from '../../support/engine/engine.ts';
-import { adminEngine } from '../../support/engine/lambda.ts';
 import { atTerminal } from '../../support/terminal.ts';
 
 const db = await engine.createDatabase();
-
-let wakes = 0;
-/** Stands in for the wake queues. */
-const sqs = createServer((request, response) => {
-  request.resume().on('end', () => {
-    wakes++;
-    response.end('{}');
-  });
-});
-await once(sqs.listen(0, '127.0.0.1'), 'listening');
-const endpoint = `http://127.0.0.1:${(sqs.address() as AddressInfo).port}`;
-const maintain = maintainFor(adminEngine)({
-  settings: readSettings({
-    RELAYBOX_DATABASE_URL: db.url,
-    AWS_ENDPOINT_URL_SQS: endpoint,
-    RELAYBOX_WAKE_QUEUE_URL: `${endpoint}/000000000000/relay`,
-    RELAYBOX_INBOX_WAKE_QUEUE_URLS: JSON.stringify({ 'order.placed': `${endpoint}/000000000000/handler` }),
-  }),
-});
-
-/** The woken worker ends before the command gets its answer, so it runs all that the request has freed. */
-let worker: () => Promise<void>;
-const lambda = await fakeLambda(async (_, request) => {
-  const before = wakes;
-  const answer = await maintain(request);
-  if (wakes > before) await worker();
-  return answer;
-});
-
-beforeEach(async () => {
-  for (const name of ['AWS_REGION', 'AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY']) vi.stubEnv(name, 'test');
-  wakes = 0;
-  await db.clear();
-});
-afterEach(() => vi.unstubAllEnvs());
+const lambda = await wakingFunction(db);
+beforeEach(() => db.clear());
 afterAll(async () => {
-  sqs.close();
   await lambda.stop();
-  await closeConnections();
   await db.drop();
 });
 
@@ -67,27 +24,21 @@ async function byPerson(args: string[]) {
 }
 
 describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
-  function arrange() {
-    const backlog = keyedBacklog(db, box, seeded(1));
-    worker = backlog.work;
-    return backlog;
-  }
-
   it.each([
     ['a script that selects the backlog', byScript, false],
     ['a person who selects the backlog', byPerson, false],
     ['a script that lists the ids, heads first', byScript, true],
   ])('a discard of several pages frees none of its messages: %s', async (_, run, byIds) => {
-    const backlog = arrange();
+    const backlog = lambda.serve(box);
     const stuck = await backlog.addStuck(30, 40);
     const selection = byIds ? stuck.map(({ id }) => id) : ['--all', ...backlog.flags, '--state', 'pending'];
     const { code, stdout } = await run(['discard', ...selection, '--reason', 'junk']);
     expect([code, stdout, backlog.ran]).toEqual([0, '1,200 discarded\n', []]);
-    expect(wakes).toBeGreaterThan(1);
+    expect(lambda.wakes()).toBeGreaterThan(1);
   });
 
   it('a requeue of more ids than one request takes keeps the order of each key', async () => {
-    const backlog = arrange();
+    const backlog = lambda.serve(box);
     const ids = (await backlog.addSkipped(101, 10)).map(({ id }) => id);
     expect((await byScript(['requeue', ...ids.reverse()])).stdout).toBe('1,010 requeued\n');
     expect([backlog.ran.length, backlog.outOfTurn()]).toEqual([1010, []]);
@@ -95,7 +46,7 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
 });
 
 it('a discard stops before the heads if a relay keeps it from their followers', async () => {
-  const backlog = keyedBacklog(db, 'outbox', seeded(1));
+  const backlog = lambda.serve('outbox');
   await backlog.addStuck(1, 1100);
   const lease = await db.outbox.lease({
     destination: 'orders',
@@ -120,4 +71,22 @@ it('a discard stops before the heads if a relay keeps it from their followers', 
     expect.stringMatching(/^0 discarded, (?:999|1,000) refused.*stopped early/s),
   ]);
   expect(await db.count('outbox', { state: State.Pending })).toBe(1100);
+});
+
+it('the function refuses a refunded message, a wrong name and the end of a pause, until their flags come', async () => {
+  const backlog = lambda.serve('inbox');
+  const [{ id } = expect.fail()] = await backlog.addSkipped(1, 1);
+  await db.update('inbox', { attempts: '[{"onFailed":true}]' }, { id });
+  const run = (line: string) => cli([...line.split(' '), ...FUNCTION], lambda.env);
+  expect((await run('pause --type order.placed --reason INC-12 --by ada')).code).toBe(0);
+  for (const [line, flag] of [
+    [`requeue ${id} --yes`, '--after-on-failed'],
+    ['pause --type order.plaecd --reason typo', '--force'],
+    ['resume --type order.placed --by pipeline', '--take-over'],
+  ] as const) {
+    const { code, stdout, stderr } = await run(line);
+    expect([code > 0, stdout + stderr, backlog.ran]).toEqual([true, expect.stringContaining(flag), []]);
+    expect((await run(`${line} ${flag}`)).code).toBe(0);
+  }
+  expect(backlog.ran).toMatchObject([{ id }]);
 });
