@@ -162,8 +162,8 @@ test("an Aspect finds a function's asset, and a function that an Aspect adds get
   let path = '';
   Aspects.of(app).add({
     visit(node) {
-      if (node !== fn.node.defaultChild || !CfnResource.isCfnResource(node)) return;
-      path = node.getMetadata('aws:asset:path');
+      if (node !== fn || !CfnResource.isCfnResource(fn.node.defaultChild)) return;
+      path = fn.node.defaultChild.getMetadata('aws:asset:path');
       add(stack, ['f1/index.ts']);
     },
   });
