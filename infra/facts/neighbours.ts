@@ -53,10 +53,16 @@ export function ownerOf({ relaybox, props }: Neighbour): OwnerFacts {
 
 /** Those that connect to the same server. A later stage cannot be read yet, so it reports the sum in its own turn. */
 export function serverNeighbours(templates: Templates, own: Parts): DeploymentFacts['serverNeighbours'] {
-  const endpoint = new Keys(own.network, templates).endpoint();
+  const keys = new Keys(own.network, templates);
+  const endpoint = keys.endpoint();
   return neighboursOf(templates, own).flatMap(({ relaybox, templates: theirs }) => {
-    if (theirs === undefined || new Keys(relaybox.network, theirs).endpoint() !== endpoint) return [];
-    return { id: relaybox.node.path, ...loadOf(theirs, relaybox) };
+    const otherKeys = new Keys(relaybox.network, theirs);
+    if (theirs === undefined || otherKeys.endpoint() !== endpoint) return [];
+    return {
+      id: relaybox.node.path,
+      certain: keys.isCertain(endpoint, otherKeys),
+      ...loadOf(theirs, relaybox),
+    };
   });
 }
 
@@ -65,14 +71,18 @@ export function sharedLanes(templates: Templates, own: Neighbour): SharedLanesFa
   const keys = new Keys(own.relaybox.network, templates);
   return neighboursOf(templates, own.relaybox).flatMap((other) => {
     const otherKeys = new Keys(other.relaybox.network, other.templates);
-    if (!otherKeys.servers().some((server) => keys.servers().includes(server))) return [];
+    const servers = otherKeys.servers().filter((server) => keys.servers().includes(server));
+    if (servers.length === 0) return [];
     const matches = (mine: string, theirs: string): boolean =>
       !mine || !theirs || keys.of(mine) === otherKeys.of(theirs);
     const sameSource = matches(own.props.source, other.props.source);
     if (sameSource && matches(own.relaybox.serviceName, other.relaybox.serviceName)) return [];
     const theirs = lanesOf(other, otherKeys);
-    const lanes = [...lanesOf(own, keys)].filter(([key]) => theirs.has(key)).map(([, lane]) => lane);
-    return lanes.length > 0 ? { other: ownerOf(other), lanes } : [];
+    const shared = [...lanesOf(own, keys)].filter(([key]) => theirs.has(key));
+    if (shared.length === 0) return [];
+    const isCertain = (key: string): boolean => keys.isCertain(key, otherKeys);
+    const certain = servers.some(isCertain) && shared.some(([key]) => isCertain(key));
+    return { other: ownerOf(other), lanes: shared.map(([, lane]) => lane), certain };
   });
 }
 

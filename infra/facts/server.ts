@@ -1,5 +1,5 @@
 /**
- * Keys for a database's address. Two keys are equal only if the addresses certainly are. The checks `shared-tables` and
+ * Keys for a database's address. Equal keys mean equal addresses, unless `isCertain` says otherwise. The checks `shared-tables` and
  * `connections` count two addresses as one server in these cases:
  *
  * - They lead to the same cluster or instance of the app, directly or through a proxy that the app defines.
@@ -13,6 +13,13 @@ import type { Database } from '../constructs/database/database.ts';
 import { type Address, isProviderHost, servesManyProjects } from '../constructs/database/hosted.ts';
 import type { Network } from '../constructs/network.ts';
 import { flatten, type Resource, type Templates } from './template.ts';
+
+/** What the CDK's lookups return in a first synth. It looks the real values up only if that synth succeeds. */
+const PENDING_VALUE = 'dummy-value-for-';
+const PENDING_VPC = 'vpc-12345';
+
+/** The account or region of a stack that has neither an `env` nor a stage. Each deployment can choose another. */
+const OF_THE_PROFILE = '<of the profile>';
 
 /** Reads the values of one construct. */
 export class Keys {
@@ -42,9 +49,17 @@ export class Keys {
     });
   }
 
+  /** Whether a key that `other` has too means the same there, wherever the two stacks are deployed. */
+  isCertain(key: string, other: Keys): boolean {
+    return !key.includes(OF_THE_PROFILE) || deployedAs(this.#stack) === deployedAs(other.#stack);
+  }
+
   /** A value that may hold tokens. */
   of(value: string): string {
-    if (!Token.isUnresolved(value)) return value.includes('{{resolve:') ? this.#inEnvironment(value) : value;
+    if (!Token.isUnresolved(value))
+      return value.includes('{{resolve:') || value.includes(PENDING_VALUE)
+        ? this.#inEnvironment(value)
+        : value;
     const parts = Tokenization.reverseString(value).mapTokens({ mapToken: (token) => this.#token(token) });
     return parts.join({ join: (left, right) => `${left ?? ''}${right ?? ''}` });
   }
@@ -60,7 +75,8 @@ export class Keys {
     if (servesManyProjects(name)) return `${address} as ${this.of(loginOf(database))}`;
     // Each VPC can give a name, such as db.internal, to a server of its own.
     const mayBePrivate = vpc !== undefined && !Token.isUnresolved(name) && !isProviderHost(name);
-    return mayBePrivate ? `${address} in ${this.of(vpc.vpcId)}` : address;
+    if (!mayBePrivate) return address;
+    return `${address} in ${vpc.vpcId === PENDING_VPC ? vpc.node.path : this.of(vpc.vpcId)}`;
   }
 
   #token(token: unknown): string {
@@ -83,9 +99,13 @@ export class Keys {
   /** Exports, parameters and secrets belong to an account and region. Stacks without `env` share their stage's. */
   #inEnvironment(name: string): string {
     const { account, region } = this.#stack;
-    const known = !Token.isUnresolved(account) && !Token.isUnresolved(region);
-    return `<${name} in ${known ? `${account}/${region}` : `stage ${Stage.of(this.#stack)?.node.path}`}>`;
+    const inherited = Stage.of(this.#stack)?.node.path || OF_THE_PROFILE;
+    return `<${name} in ${[account, region].map((each) => (Token.isUnresolved(each) ? inherited : each)).join('/')}>`;
   }
+}
+
+function deployedAs(stack: Stack): Stack {
+  return stack.nestedStackParent ? deployedAs(stack.nestedStackParent) : stack;
 }
 
 function loginOf({ login }: Database): string {

@@ -1,4 +1,4 @@
-import { App, Stack, Stage, aws_sqs as sqs } from 'aws-cdk-lib';
+import { App, Stack, type StackProps, Stage, aws_sqs as sqs } from 'aws-cdk-lib';
 import type { Construct } from 'constructs';
 import { Destination, Relaybox, type RelayboxProps } from '../../../infra/index.ts';
 import { databaseIn, env } from './findings.ts';
@@ -6,8 +6,13 @@ import { databaseIn, env } from './findings.ts';
 export type Build = (stack: Stack) => Partial<RelayboxProps>;
 
 /** A stack with one service, whose destination is `events`. By default, all services use the same tables. */
-export function service(scope: Construct, name: string, build: Build = () => ({})): Relaybox {
-  const stack = new Stack(scope, name, Stage.isStage(scope) && scope.account ? {} : { env });
+export function service(
+  scope: Construct,
+  name: string,
+  build: Build = () => ({}),
+  props: StackProps = Stage.isStage(scope) && scope.account ? {} : { env },
+): Relaybox {
+  const stack = new Stack(scope, name, props);
   const given = build(stack);
   return new Relaybox(stack, 'Relaybox', {
     source: name.toLowerCase(),
