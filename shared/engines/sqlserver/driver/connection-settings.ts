@@ -74,6 +74,7 @@ export async function poolConfig(host: ResolvedHost, options: ConnectOptions): P
         ? { cryptoCredentialsDetails: { ca: await trustedCertificates(options.ca ?? host.ca) } }
         : {}),
       // A listener has an address per subnet and only one answers. Tried in turn, a dead one uses up the whole timeout.
+      // An instance with database mirroring has no listener, so its failover relies on the instance's DNS name.
       multiSubnetFailover: !isLoopback(host.host),
       // We retry within the deadline. The driver's retries would each start the timeout again.
       maxRetriesOnTransientErrors: 0,
