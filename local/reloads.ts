@@ -6,6 +6,7 @@ import { locateFolders, readMigrationPaths } from './database/migration-paths.ts
 import type { LocalOptions } from './options.ts';
 import { type consolesOf, labelled } from './running/consoles.ts';
 import type { LiveApp } from './running/live-app.ts';
+import { schemaChanges } from './terminal/schema-changes.ts';
 import { announceSqlChanges } from './terminal/sql-changes.ts';
 
 interface Reloading {
@@ -22,7 +23,9 @@ export async function reloadOnChanges(
   { options, synth, live, serveConsoles, say }: Reloading,
 ): Promise<void> {
   async function reload(afterSave: boolean): Promise<void> {
+    const before = live.system?.databases ?? [];
     const { databases = [] } = await live.load({ ifChanged: afterSave });
+    for (const warning of schemaChanges(before, databases)) say(warning);
     for (const link of await serveConsoles(databases)) say(`A new console is at ${labelled(link)}`);
     say('Reloaded. The contents of the database and the queues were preserved.');
   }

@@ -67,6 +67,22 @@ test("the start guide's app gets its tables with no flag, survives a bad file, a
   await stop();
 });
 
+test('a reload warns of the messages that a changed schema leaves behind, and only then', async () => {
+  const folder = startProject();
+  const stack = readFileSync(`${folder}/lib/shop-stack.ts`, 'utf8');
+  const moved = stack.replace('logins: true,', "logins: true, tables: { schema: 'moved' },");
+  writeFileSync(`${folder}/lib/moved-stack.ts`, moved);
+  await synth(folder);
+  const { says, output, stop } = await start(folder);
+
+  await synth(folder, undefined, 'moved-stack');
+  await says(/WARN shop has left the schema relaybox, .*move-a-service.*Reloaded/s);
+  await synth(folder, undefined, 'moved-stack');
+  await expect.poll(() => output.text.match(/Reloaded/g)?.length).toBeGreaterThan(1);
+  expect(output.text.match(/has left the schema/g)).toHaveLength(1);
+  await stop();
+});
+
 test("the migrations follow Relaybox's in order, then come seeds and triggers, and a folder in --migrations runs once", async () => {
   const folder = startProject();
   const log = (step: string) => `INSERT INTO steps (step) VALUES ('${step}')`;
