@@ -27,6 +27,13 @@ test("the terminal tells what a producer's calls did, and leads to its mistakes"
   await app.says(/r\/1 was not cancelled \(unknown\).*r\/1 added.*r\/1 cancelled.*r\/1 added/s);
   await app.says(/no handler for "remindr"/);
 
+  const key = { messageType: 'remindr', jobKey: 'k' };
+  const cancelKey = ['inbox', 'cancel', key];
+  await call('Api', cancelKey, ['inbox', 'add', { ...key, payload: 1, delaySeconds: 60 }], cancelKey);
+  await app.says(
+    /remindr with job key k was not cancelled \(unknown\): no job.*remindr with job key k cancelled/s,
+  );
+
   await call('Api', ['outbox', 'add', { ...message, id: 'order-1' }]);
   await app.says(/MessageRefused.*(?:\n +at .*)*api\.ts:6/);
   await call('Api', ['unbound', 'add', { ...message, id: 'order-2' }]);
