@@ -70,7 +70,7 @@ describe('requeue', () => {
     expect(refused.map(({ reason }) => reason)).toEqual([
       expect.stringContaining('has been discarded and cannot be requeued'),
       expect.stringContaining('already been published'),
-      expect.stringContaining('no such message'),
+      expect.stringMatching(/no such message.*relaybox trace/),
     ]);
     expect((await outboxRow(discarded)).state).toBe(4);
   });
