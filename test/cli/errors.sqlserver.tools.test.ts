@@ -48,7 +48,7 @@ it.each([
     'refused the connection',
     [18452, 18470, 18486, 18487, 18488, 40615, 40613, 916],
   ],
-  ['RELAYBOX_SCHEMA', 'relaybox migrate"', [207, 2760, 2812]],
+  ['RELAYBOX_SCHEMA', 'run "relaybox migrate', [207, 2760, 2812]],
   ['RELAYBOX_SCHEMA', 'migrate --check', [230, 262, 297, 300]],
 ])('SQL Server’s numbers for %s (%s)', (code, message, numbers) => {
   for (const number of numbers) {

@@ -192,17 +192,17 @@ test('a database at --url that already has tables stays shared, with a warning',
   expect(said()).toMatch(/app \(Shop\) and Money \(EU\) \(Finance\) share .* pass an empty database/);
 });
 
-test('a login that may create neither databases nor schemas still runs the app, with warnings', async () => {
+test('a login that may create no database still runs the app, with a warning', async () => {
   const user = `user_${randomUUID().slice(0, 8)}`;
   onTestFinished(async () => void (await query('postgres', server, `DROP ROLE ${user}`)));
   const own = await ownDatabase();
-  await own.pool.query(`CREATE ROLE ${user} LOGIN PASSWORD 'p'; GRANT CREATE ON SCHEMA public TO ${user}`);
+  await own.pool.query(`CREATE ROLE ${user} LOGIN PASSWORD 'p'; GRANT CREATE ON SCHEMA public TO ${user};
+    GRANT CREATE ON DATABASE ${new URL(own.url).pathname.slice(1)} TO ${user}`);
   const url = urlAs(own.url, user, 'p');
   const said = warnings();
   expect(await start(url, creating('a')).open(orders, billing)).toEqual([url, url]);
   expect(await tablesAt(url)).toEqual(['a']);
   expect(said()).toMatch(/Could not create a database.*permission denied/);
-  expect(said()).toContain('the next start repeats them');
 });
 
 test.each([

@@ -124,7 +124,7 @@ describe('a lane without a backlog', () => {
     await db.insertMany('inbox', [processed(1), processed(2), processed(400)]);
     expect((await run('status')).stdout).toContain(' 2 processed in 5 min');
     await db.insertMany('inbox', Array(1_000).fill(processed(1)));
-    expect((await run('status')).stdout).toContain(' 1,000+ processed in 5 min');
+    expect((await run('status')).stdout).toContain(' 1,002 processed in 5 min');
   });
 
   it('is not taken for a typo if it has a worker', async () => {
