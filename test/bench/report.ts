@@ -22,6 +22,13 @@ export const SINGLE = 'Single messages';
 /** The stages that a backlog passes in the default stack. */
 export const ROUTE = { relay: 'Relay', ingest: 'Ingest', handler: 'Handler' } as const;
 
+/** The same stages behind `Destination.inbox()`. */
+export const KEYED_ROUTE = {
+  relay: 'Relay, FIFO with keys',
+  ingest: 'Ingest, FIFO with keys',
+  handler: 'Handler, with keys',
+} as const;
+
 /** How a contender handled one backlog. */
 export interface Speed {
   readonly perSecond: number;

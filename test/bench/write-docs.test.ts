@@ -55,5 +55,7 @@ test("the README has two of the manual's five comparisons: pg-boss, and the tune
 
 test('the route gives a handler the CPU time of the table of backlogs, and keeps its own ratio', () => {
   const handler = { name: 'Handler', megabytes: 512, instances: 2, cpuMs: 1.6, ratio: 2 };
-  expect(routeTable([handler], races)).toContain('| Handler | 1 | 2.0 | 580 |');
+  const table = routeTable([handler, { ...handler, name: 'Handler, with keys' }], races);
+  expect(table).toContain('| Handler | 1 | 2.0 | 580 |');
+  expect(table.at(-1)).toMatch(/sends keys, and the handler .* about 360 .* Without keys .* about 580 /);
 });

@@ -8,7 +8,7 @@ import { fillOutbox } from '../contenders/relay.ts';
 import { createSide, type Side } from '../contenders/route.ts';
 import { MODEL } from '../everyday/model.ts';
 import { DEFAULT_INSTANCES, DEFAULT_MB } from '../lambda.ts';
-import { ROUTE, type Speed, type StageRow, type StageSetup } from '../report.ts';
+import { KEYED_ROUTE, ROUTE, type Speed, type StageRow, type StageSetup } from '../report.ts';
 import { chunks, payload, type Scenario, tidy, upTo } from '../scenario.ts';
 import { startBroker } from '../stand-ins/broker.ts';
 
@@ -49,13 +49,13 @@ export const scenario: Scenario = async (bench) => {
   const keys = messages / MESSAGES_PER_KEY;
   await measure({ name: 'Producer', megabytes: DEFAULT_MB.producer }, producer(bench.size(200)));
   await measure(setupOf('relay', ROUTE.relay), relay(messages));
-  await measure(setupOf('relay', 'Relay, FIFO with keys'), relay(messages, keys), { fifo: true });
+  await measure(setupOf('relay', KEYED_ROUTE.relay), relay(messages, keys), { fifo: true });
   await measureIngest(ROUTE.ingest, 10, ONE_TYPE);
-  await measureIngest('Ingest, FIFO with keys', 10, ONE_TYPE, keys);
+  await measureIngest(KEYED_ROUTE.ingest, 10, ONE_TYPE, keys);
   const five = await measureIngest('Ingest, for five handlers', 10, FIVE_TYPES);
   await measureIngest('Ingest, with a `batchSize` of 100', 100, ONE_TYPE);
   await measure(setupOf('handler', ROUTE.handler), handler(handled));
-  await measure(setupOf('handler', 'Handler, with keys'), handler(handled, handled / MESSAGES_PER_KEY));
+  await measure(setupOf('handler', KEYED_ROUTE.handler), handler(handled, handled / MESSAGES_PER_KEY));
   bench.limit('CPU of ingest for five handlers, against the function by hand', five.ratio, 'at most', 4);
 };
 

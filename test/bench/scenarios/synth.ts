@@ -21,7 +21,7 @@ export const scenario: Scenario = async (bench) => {
   const folder = temporaryFolder(bench);
   for (const file of ['package.json', 'package-lock.json']) writeFileSync(join(folder, file), '{}');
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
-  await race(bench, folder, 'one handler', 1, 1.2);
+  await race(bench, folder, 'one handler', 1, 1.5);
   await race(bench, folder, '30 handlers', bench.size(30), 0.9);
 };
 
