@@ -52,7 +52,7 @@ async function ownDatabase(): Promise<string> {
   return url.href;
 }
 
-/** Nothing reads the queues. `records` sends keyed messages to a standard queue, of which the synth warns. */
+/** Nothing reads the queues. The database's connection limit is unknown, of which the synth warns. */
 function synth(folder: string, otherUrl: string): void {
   const app = new App({ outdir: join(folder, 'cdk.out') });
   const stage = new Stage(app, 'Dev');
@@ -104,7 +104,7 @@ test('with --url, it refuses or names what could do harm, and each command that 
   const first = local(args, folder, CLI, env);
   await first.says(/The databases stay, but the queues do not/);
   const banner = first.output.text;
-  expect(banner).toMatch(/\[Warning at \/Dev\/records\/Relaybox\].*WARNING order/s);
+  expect(banner).toMatch(/\[Warning at \/Dev\/records\/Relaybox\].*UNKNOWN connections/s);
   expect(banner).toMatch(/polled own client http:\/\/127.0.0.1:1\n.*another database.*Poller: SHOP_DB/s);
   expect(banner).not.toMatch(/other-secret|ecret%26/);
 

@@ -42,16 +42,12 @@ test('relaybox local shows a missing grantProduce and an unhandled type', async 
 
   const run = local(['--app', directory, '--port', '0', '--json'], folder);
   const { http } = JSON.parse((await run.says(/^\{"http".*\}$/m))[0]);
-  const warningsOf = async (name: string, fields: object) => {
-    const response = await fetch(`${http}/invoke/${name}`, { method: 'POST', body: JSON.stringify(fields) });
-    expect(await response.json()).toBe('added');
-    await run.says(new RegExp(`${name} .*The end`));
-    return run.output.text.match(new RegExp(`${name} .*RelayboxWarning.*`, 'g'));
-  };
-  expect(await warningsOf('Granted', { destination: 'orders' })).toBeNull();
-  expect(await warningsOf('Forgotten', { destination: 'orders' })).toEqual([
-    expect.stringContaining('grantProduce'),
-  ]);
+  const invoke = async (name: string) =>
+    (await fetch(`${http}/invoke/${name}`, { method: 'POST', body: '{"destination":"orders"}' })).json();
+  expect(await invoke('Granted')).toBe('added');
+  await run.says(/Granted .*The end/);
+  expect(run.output.text).not.toMatch(/Granted .*RelayboxWarning/);
+  expect(await invoke('Forgotten')).toEqual({ message: expect.stringContaining('Call grantProduce for it') });
   await run.says(/no handler for "order.plaecd"/);
   run.child.kill('SIGINT');
   await run.ended;

@@ -84,14 +84,15 @@ describe('in any server language', () => {
   });
 
   test.each([
-    ['a duplicate of its own', 'INSERT INTO things VALUES (1), (1)'],
+    ['a duplicate of its own', 'INSERT INTO things VALUES (1), (1)', 'error'],
     [
       'a lock that it waits for too long',
       'SET LOCAL lock_timeout = 100; UPDATE things SET parent = 2 WHERE id = 0',
+      'error',
     ],
-    ['a table that is not there', 'SELECT * FROM no_such_table'],
-    ['a connection that the server ends', 'SELECT pg_terminate_backend(pg_backend_pid())'],
-  ])('%s is the handler’s failure, and no outage', async (_, statement) => {
+    ['a table that is not there', 'SELECT * FROM no_such_table', 'error'],
+    ['a connection that the server ends', 'SELECT pg_terminate_backend(pg_backend_pid())', 'connection lost'],
+  ])('%s is the handler’s failure, and no outage', async (_, statement, cause) => {
     await db.pool.query('INSERT INTO things VALUES (0, 0) ON CONFLICT DO NOTHING');
     const holder = await db.pool.connect();
     await holder.query('BEGIN; UPDATE things SET parent = 1 WHERE id = 0');
@@ -106,7 +107,7 @@ describe('in any server language', () => {
     holder.release();
     expect(end).toMatchObject({
       kind: 'failure',
-      failure: { cause: 'connection lost', reason: expect.stringContaining('нечто пошло не так') },
+      failure: { cause, reason: expect.stringContaining('нечто пошло не так') },
     });
   });
 
