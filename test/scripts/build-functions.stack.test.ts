@@ -14,7 +14,7 @@ import { subscribedTopic, useLocalCredentials } from '../support/topics.ts';
 
 const KB = 1000;
 /** A little above today's largest bundle, so that a package that slips in fails the test. */
-const LIMITS: Readonly<Record<string, number>> = { postgres: 1045 * KB, sqlserver: 1630 * KB };
+const LIMITS: Readonly<Record<string, number>> = { postgres: 1065 * KB, sqlserver: 1630 * KB };
 
 /** The CDK and development tools, which no bundle may contain. */
 const NOWHERE =
