@@ -22,7 +22,7 @@ const app = new App({ outdir: 'out' });
 for (const name of ${JSON.stringify(RECIPES)}) {
   const stack = new Stack(app, name);
   const secret = secrets.Secret.fromSecretNameV2(stack, 'Login', 'login');
-  const database = Database.fromSecret(secret, { hostname: 'db.example.com', databaseName: 'app' });
+  const database = Database.fromSecret(secret, { hostname: 'db.example.com', databaseName: name });
   const relaybox = new Relaybox(stack, 'Relaybox', { source: 'shop', database });
   relaybox.addHandler('Recipe', { messageType: 'order.placed', entry: 'with-' + name + '.ts' });
 }

@@ -136,7 +136,16 @@ it('relaybox local shows a bug by its stack, reloads the fix, and runs a repaire
   const [, failedId = ''] = await says(/ERROR .* The card has expired \(id (\S+)\)/);
   await status('A2').toEqual(['refused']);
   writeFileSync(join(shop, 'fixed.json'), JSON.stringify({ orderId: 'A2', cents: 500, card: 'good' }));
-  await relaybox('requeue', failedId, '--payload', 'fixed.json', '--reason', 'new card', '--yes');
+  await relaybox(
+    'requeue',
+    failedId,
+    '--payload',
+    'fixed.json',
+    '--reason',
+    'new card',
+    '--yes',
+    '--after-on-failed',
+  );
   await status('A2').toEqual(['paid']);
   expect(await column('Staging-Billing', 'SELECT order_id FROM invoices ORDER BY 1')).toEqual(['A1', 'A2']);
   expect(output.text).not.toMatch(/migration step|node_modules/);

@@ -1,27 +1,12 @@
-import {
-  App,
-  Duration,
-  aws_lambda as lambda,
-  Stack,
-  aws_secretsmanager as secrets,
-  aws_sqs as sqs,
-} from 'aws-cdk-lib';
+import { App, Duration, aws_lambda as lambda, Stack, aws_secretsmanager as secrets } from 'aws-cdk-lib';
 import { Database, Destination, handlerCode, Relaybox } from 'relaybox/cdk';
 
 const stack = new Stack(new App(), 'Shop');
-const queue = new sqs.Queue(stack, 'Orders', {
-  visibilityTimeout: Duration.minutes(3),
-  deadLetterQueue: {
-    queue: new sqs.Queue(stack, 'Dead', { retentionPeriod: Duration.days(14) }),
-    maxReceiveCount: 5,
-  },
-});
 const login = secrets.Secret.fromSecretNameV2(stack, 'Login', 'login');
 const relaybox = new Relaybox(stack, 'Relaybox', {
   source: 'shop',
   database: Database.fromSecret(login, { hostname: 'db.invalid', databaseName: 'app', maxConnections: 500 }),
-  destinations: { orders: Destination.queue(queue, { keyed: false }) },
-  inboxes: [{ source: 'shop', queue }],
+  destinations: { orders: Destination.inbox() },
 });
 relaybox.addHandler('WriteInvoice', { messageType: 'order.placed', entry: 'functions.mjs' });
 

@@ -12,7 +12,11 @@ import { testRelaybox } from 'relaybox/testing';
 import { handler } from './functions.mjs';
 
 const cli = fileURLToPath(new URL('dist/cli/main.js', import.meta.resolve('relaybox/package.json')));
-const box = await testRelaybox({ url: process.argv[2], migrations: 'CREATE TABLE invoices (order_id text)' });
+const box = await testRelaybox({
+  url: process.argv[2],
+  migrations: 'CREATE TABLE invoices (order_id text)',
+  tables: { schema: 'relaybox' },
+});
 const invoices = async () => (await box.query('TABLE invoices ORDER BY 1')).map((row) => row.order_id);
 
 async function addressOf(local) {
