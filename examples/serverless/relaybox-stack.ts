@@ -12,6 +12,7 @@ const queue = Queue.fromQueueArn(stack, 'Orders', stack.formatArn({ service: 'sq
 const relaybox = new Relaybox(stack, 'Relaybox', {
   source: 'orders',
   database: Database.fromSecret(login, stack.node.getContext('database')),
+  tables: { schema: 'relaybox' }, // in a shared database, each service names its own
   logins: { tables: ['shop.orders', 'shop.invoices'] },
   destinations: { orders: Destination.queue(queue, { queueFacts: { encryption: 'sqs' } }) },
   monitoring: { ...stack.node.tryGetContext('monitoring') },
