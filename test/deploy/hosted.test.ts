@@ -152,7 +152,12 @@ test('a migration that fails in the pooler releases its lock', async () => {
 
 test('only the migration uses the direct address', async () => {
   // Without TLS the pooler refuses every client, so this migration can succeed only by going around it.
-  const direct = { migrationHostname: '127.0.0.1', migrationPort: Number(new URL(db.url).port), tls: false };
+  const direct = {
+    migrationHostname: '127.0.0.1',
+    migrationPort: Number(new URL(db.url).port),
+    tls: false,
+    ca: undefined,
+  };
   expect((await migrateFunction(direct)({})).applied).not.toEqual([]);
   expect(deployed('relay', direct).database).toMatchObject({ host: 'localhost', port: pooler.port });
 });
