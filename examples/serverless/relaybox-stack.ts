@@ -14,7 +14,7 @@ const relaybox = new Relaybox(stack, 'Relaybox', {
   database: Database.fromSecret(login, stack.node.getContext('database')),
   tables: { schema: 'relaybox' }, // in a shared database, each service names its own
   logins: { tables: ['shop.orders', 'shop.invoices'] },
-  destinations: { orders: Destination.queue(queue, { keyed: false, queueFacts: { encryption: 'sqs' } }) },
+  destinations: { orders: Destination.queue(queue, { queueFacts: { encryption: 'sqs' } }) },
   monitoring: { ...stack.node.tryGetContext('monitoring') },
   alarmTopic: new Topic(stack, 'Alarms', { enforceSSL: true }),
 });
