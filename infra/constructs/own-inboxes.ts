@@ -20,9 +20,10 @@ export function planInboxes({ source, inboxes = [], destinations = {} }: Relaybo
 
 /** Such an entry would otherwise get a second queue, to which nothing sends. */
 function describes(entry: PlannedInbox, own: PlannedInbox): boolean {
-  const isFree = entry.destination === undefined && entry.queue === undefined && entry.fifo !== false;
+  const isFree = entry.destination === undefined && entry.queue === undefined;
+  const canBeFifo = entry.fifo !== false && entry.maxBatchingWindow === undefined;
   const hasSameNames = entry.source === own.source && (entry.consumer ?? '') === (own.consumer ?? '');
-  return isFree && hasSameNames && (own.id === undefined || own.id === entry.id);
+  return isFree && canBeFifo && hasSameNames && (own.id === undefined || own.id === entry.id);
 }
 
 /** The destinations, with its inbox's queue in place of each `Destination.inbox()`. */

@@ -1,3 +1,4 @@
+import { Duration } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import type { CfnQueue } from 'aws-cdk-lib/aws-sqs';
 import { expect, test } from 'vitest';
@@ -57,6 +58,8 @@ test('a matching entry of inboxes describes the same inbox, and keeps its id', (
 test.each([
   [{ source }, 1],
   [{ source, fifo: false }, 2],
+  [{ source, batchSize: 10 }, 1],
+  [{ source, batchSize: 50, maxBatchingWindow: Duration.seconds(5) }, 2],
   [{ source, consumer: 'audit' }, 2],
   [{ source: 'payments' }, 2],
 ])('beside the entry %j, the stack has %i inboxes', (entry, count) => {
