@@ -53,6 +53,15 @@ describe('receipt retention', () => {
   });
 });
 
+test.each([
+  [100, 'give the queue a retentionPeriod of more than 360000 s, or lower maxReceiveCount'],
+  [1_000, 'lower maxReceiveCount'],
+])('%i receives that outlast the queue get only advice that SQS allows', (maxReceiveCount, fix) => {
+  const slow = queue({ visibilitySeconds: 3_600, deadLetterQueue: deadLetterQueue({ maxReceiveCount }) });
+  const facts = healthy({ eventSources: [consumed({ queue: slow })] });
+  expect(findingOf(facts, 'receive-count', slow.id)).toMatchObject({ answer: 'fail', fix });
+});
+
 describe('partial batch responses', () => {
   test("fail if a consumer's event source ignores them", () => {
     const facts = healthy({ eventSources: [consumed({ reportsFailures: false })] });
