@@ -89,6 +89,23 @@ describe('a type that the inbox does not list', () => {
     await store([recordOf('both')], { ...listing('placed'), mapping });
     expect(await stored()).toEqual(['relaybox.unreadable 3']);
   });
+
+  test("advises a discard only if that loses none of the record's other types", async () => {
+    const mapping: Mapping = (_, { body }) =>
+      body.split(',').map((id) => ({ id, messageType: id, payload: 1 }));
+    await store([recordOf('refund'), recordOf('placed,refund')], { ...listing('placed'), mapping });
+    const reasons = Object.fromEntries((await db.rows('inbox')).map((row) => [row.payload, row.last_error]));
+    expect(reasons).toEqual({
+      refund: expect.stringContaining('Otherwise discard the record'),
+      'placed,refund': expect.stringContaining('Otherwise leave that type out in your mapping, and requeue'),
+    });
+
+    const corrected: Mapping = (_, { body }) =>
+      body === 'refund' ? 'drop' : { id: 'placed', messageType: 'placed', payload: 1 };
+    await requeue();
+    await reread({ ...listing('placed'), mapping: corrected });
+    expect(idsOf(await handle('placed'))).toEqual(['placed']);
+  });
 });
 
 describe('a mapping', () => {
