@@ -81,6 +81,16 @@ test('all files run again once their record is dropped', async () => {
   expect(await prices()).toEqual([1]);
 });
 
+test('a file that creates a table runs again only if that table is dropped too', async () => {
+  const { pool, start, prices } = await project({ '1.sql': CREATE, '2.sql': RAISE });
+  await start();
+  await pool.query('DROP TABLE relaybox_local.migrations');
+  await expect(start()).rejects.toThrow(/already exists/);
+  await pool.query('DROP TABLE prices');
+  await start();
+  expect(await prices()).toEqual([100]);
+});
+
 test('a changed file is named when it runs, and a start that runs no file says nothing', async () => {
   const { start, write, said } = await project({ '1.sql': CREATE, '2.sql': RAISE });
   await start();
