@@ -11,19 +11,26 @@ export function planInboxes({ source, inboxes = [], destinations = {} }: Relaybo
     if (!(to instanceof InboxDestination)) continue;
     const { keyed, onFailedKey, ...options } = to.options;
     const own = { ...defined(options), source, fifo: true, destination };
-    const place = planned.findIndex((entry) => describes(entry, own));
-    if (place < 0) planned.push({ id: `Inbox-${destination}`, ...own });
-    else planned[place] = { ...planned[place], ...own };
+    const alike = planned.filter((entry) => isAlike(entry, own));
+    const described = alike.find(({ fifo }) => fifo === true);
+    if (described) planned[planned.indexOf(described)] = { ...described, ...own };
+    else if (alike.some(({ fifo }) => fifo === undefined)) throw undecided(destination);
+    else planned.push({ id: `Inbox-${destination}`, ...own });
   }
   return planned;
 }
 
-/** Such an entry would otherwise get a second queue, to which nothing sends. */
-function describes(entry: PlannedInbox, own: PlannedInbox): boolean {
+function isAlike(entry: PlannedInbox, own: PlannedInbox): boolean {
   const isFree = entry.destination === undefined && entry.queue === undefined;
-  const canBeFifo = entry.fifo !== false && entry.maxBatchingWindow === undefined;
   const hasSameNames = entry.source === own.source && (entry.consumer ?? '') === (own.consumer ?? '');
-  return isFree && canBeFifo && hasSameNames && (own.id === undefined || own.id === entry.id);
+  return isFree && hasSameNames && (own.id === undefined || own.id === entry.id);
+}
+
+/** To merge the two could strand a deployed queue's messages. To keep both could leave a queue to which nothing sends. */
+function undecided(destination: string): Error {
+  return new Error(
+    `The destination ${destination} creates a FIFO inbox for this service's own source, and an entry of \`inboxes\` creates a standard one. If that entry is already deployed, or you need both, set \`fifo: false\` on it. Otherwise remove it, and pass its options to Destination.inbox().`,
+  );
 }
 
 /** The destinations, with its inbox's queue in place of each `Destination.inbox()`. */

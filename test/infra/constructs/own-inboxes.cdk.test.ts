@@ -1,4 +1,3 @@
-import { Duration } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import type { CfnQueue } from 'aws-cdk-lib/aws-sqs';
 import { expect, test } from 'vitest';
@@ -56,14 +55,27 @@ test('a matching entry of inboxes describes the same inbox, and keeps its id', (
 });
 
 test.each([
-  [{ source }, 1],
+  [{ source, fifo: true }, 1],
   [{ source, fifo: false }, 2],
-  [{ source, batchSize: 10 }, 1],
-  [{ source, batchSize: 50, maxBatchingWindow: Duration.seconds(5) }, 2],
   [{ source, consumer: 'audit' }, 2],
   [{ source: 'payments' }, 2],
 ])('beside the entry %j, the stack has %i inboxes', (entry, count) => {
   expect(build({ inboxes: [entry], destinations: { orders: Destination.inbox() } }).ids).toHaveLength(count);
+});
+
+test('a standard inbox, which may be deployed, never becomes the FIFO inbox', () => {
+  const destinations = { orders: Destination.inbox() };
+  expect(() => build({ inboxes: [{ source }], destinations })).toThrow('set `fifo: false`');
+
+  const deployed = build({ inboxes: [{ source }] }).ids;
+  const kept = build({ inboxes: [{ source, fifo: false }], destinations }).ids;
+  expect(kept).toEqual([...deployed, 'Inbox-orders']);
+});
+
+test('a switch to FIFO keeps both inboxes when the destination is added', () => {
+  const inboxes = [{ source }, { source, fifo: true }];
+  const { ids } = build({ inboxes, destinations: { orders: Destination.inbox() } });
+  expect(ids).toEqual(build({ inboxes }).ids);
 });
 
 test('an option that does not suit its queue is refused', () => {
