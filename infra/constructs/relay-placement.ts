@@ -5,7 +5,7 @@ import { CustomDestination, checkPort, type Destinations } from './destination.t
 import type { Network, Placement } from './network.ts';
 
 /** Lambda's limit for one function. */
-const MOST_GROUPS = 5;
+const MAX_GROUPS = 5;
 
 /** Never reword it: CloudFormation would replace the group. */
 const DESCRIPTION = 'Relaybox relay: outbound to custom destinations';
@@ -17,7 +17,7 @@ export function relayPlacement(relay: Construct, network: Network, destinations:
   relay.node.addValidation({ validate: () => [...ports.keys()].flatMap((port) => problemsOf(relay, port)) });
   if (vpc === undefined || ports.size === 0) return placement;
   const own =
-    shared.length < MOST_GROUPS
+    shared.length < MAX_GROUPS
       ? new ec2.SecurityGroup(relay, 'SecurityGroup', {
           vpc,
           description: DESCRIPTION,

@@ -23,7 +23,7 @@ export type Counted = v.InferOutput<typeof counted>;
 export type Bookmark = v.InferOutput<typeof bookmark>;
 
 /** With more gaps than this, the history before them is given up. */
-const MOST_GAPS = 200;
+const MAX_GAPS = 200;
 
 export function bookmarkIn(text: string | null): Bookmark | undefined {
   const read = v.safeParse(stored, text);
@@ -59,8 +59,8 @@ export function advanced(from: Counted, until: number, causes: readonly GapCause
     const open = gaps.find((gap) => gap.cause === cause && gap.until === from.until);
     gaps = [...gaps.filter((gap) => gap !== open), { since: open?.since ?? from.until, until, cause }];
   }
-  const since = gaps.at(-1 - MOST_GAPS)?.until ?? from.since;
-  return { since, until, behind: false, gaps: gaps.slice(-MOST_GAPS) };
+  const since = gaps.at(-1 - MAX_GAPS)?.until ?? from.since;
+  return { since, until, behind: false, gaps: gaps.slice(-MAX_GAPS) };
 }
 
 export function overlap(a: Period, b: Period): boolean {

@@ -10,9 +10,9 @@ import { atEveryStep, DAY_MS, HISTORY_DAYS } from './entries.ts';
 const SETTLE_MS = 15_000;
 const PAGE_ROWS = 5000;
 /** A page cannot end within a millisecond. If a script ended this many rows in one, they are left out. */
-const MOST_ROWS = 500_000;
+const MAX_ROWS = 500_000;
 /** A cycle that runs out of time leaves this much to the next one, so that a burst makes no gap. */
-const MOST_LAG_MS = 300_000;
+const MAX_LAG_MS = 300_000;
 /** A bookmark that is this far ahead was written under a wrong clock. */
 const WRONG_CLOCK_MS = 3_600_000;
 
@@ -33,7 +33,7 @@ export async function countEnded(traffic: Traffic, counting: Counting): Promise<
     if (from === bookmark[box] && from.until >= goal) return;
     const { counted, entries } = await readPage(traffic, box, from, goal);
     isLast = deadline.remainingMs() <= 0;
-    const skips = isLast && goal - counted.until > MOST_LAG_MS;
+    const skips = isLast && goal - counted.until > MAX_LAG_MS;
     const next = skips ? advanced(counted, goal, ['skipped']) : counted;
     const saved = await save({ [box]: next }, atEveryStep(entries, now));
     if (saved && !next.behind) return;
@@ -57,9 +57,9 @@ async function readPage(
   if (since >= goal) return { counted: from, entries: [] };
   const pageEnd = await traffic.pageEnd(box, { since, until: goal }, PAGE_ROWS);
   const until = Math.max(pageEnd ?? goal, since + 1);
-  const { entries, rows, missesFailures } = await traffic.ended(box, { since, until }, MOST_ROWS);
+  const { entries, rows, missesFailures } = await traffic.ended(box, { since, until }, MAX_ROWS);
   const gaps: GapCause[] = [];
-  if (rows >= MOST_ROWS) gaps.push('skipped');
+  if (rows >= MAX_ROWS) gaps.push('skipped');
   if (missesFailures) gaps.push('failures');
   if (box === 'outbox' && (await mayHaveRemoved(traffic, since))) gaps.push('removed');
   return { counted: { ...advanced(from, until, gaps), behind: until < goal }, entries };

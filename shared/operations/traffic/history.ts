@@ -6,8 +6,8 @@ import { HISTORY_DAYS, keptSince, laneIn, RELEASE_STEP, UNCOUNTED } from './entr
 import type { Steps } from './period.ts';
 
 /** About 4 MB of JSON. A function may answer with 6. */
-export const MOST_POINTS = 28_000;
-const MOST_RELEASES = 500;
+export const MAX_POINTS = 28_000;
+const MAX_RELEASES = 500;
 
 export interface History extends Pick<TrafficResponse, 'releases' | 'recorded' | 'more'> {
   readonly bookmark?: Bookmark;
@@ -39,14 +39,14 @@ export async function readHistory(
   const bookmark = { ...stored, outbox: kept('outbox'), inbox: kept('inbox') };
 
   const query = { since: Math.max(since, oldest), until, ...filter };
-  const entries = await traffic.entries({ ...query, step, rows: MOST_POINTS + 1 });
-  const releases = await traffic.entries({ ...query, step: RELEASE_STEP, rows: MOST_RELEASES });
+  const entries = await traffic.entries({ ...query, step, rows: MAX_POINTS + 1 });
+  const releases = await traffic.entries({ ...query, step: RELEASE_STEP, rows: MAX_RELEASES });
   const { samples = [], ofLanes = [] } = Object.groupBy(entries, ({ kind }) =>
     kind === 'sample' ? 'samples' : 'ofLanes',
   );
   const lanes = Map.groupBy(ofLanes, (entry) => JSON.stringify(laneIn(entry)));
   // The unread steps of a lane that was cut off would look quiet.
-  const cutOff = entries[MOST_POINTS];
+  const cutOff = entries[MAX_POINTS];
   if (cutOff) lanes.delete(JSON.stringify(laneIn(cutOff)));
   return {
     bookmark,
@@ -54,7 +54,7 @@ export async function readHistory(
     sampled: new Set(samples.map(({ at_ms }) => at_ms)),
     releases: releases.map(({ at_ms, name }) => ({ at: isoOf(at_ms), name })).reverse(),
     recorded: recordedIn(bookmark, query),
-    more: cutOff !== undefined || releases.length === MOST_RELEASES,
+    more: cutOff !== undefined || releases.length === MAX_RELEASES,
   };
 }
 

@@ -3,7 +3,7 @@ import { demand, type RequestOf } from '../requests/requests.ts';
 import { DAY_MS, HISTORY_DAYS, keptSince, resolutions, startOf } from './entries.ts';
 
 /** A period gets the finest resolution at which it has at most this many steps. */
-const MOST_STEPS = 200;
+const MAX_STEPS = 200;
 const REACH_MS = HISTORY_DAYS * DAY_MS;
 const CENTURY_MS = 36_525 * DAY_MS;
 
@@ -26,7 +26,7 @@ export function stepsOf(request: RequestOf<'traffic'>, now: number): Steps {
   demand(from < to, 'The period is empty: since must be earlier than until.');
   demand(Math.abs(from - now) < CENTURY_MS, 'The period must be within 100 years of today.');
   const fitting = resolutions.find(
-    ({ step, days }) => to - from <= MOST_STEPS * step * 1000 && from >= keptSince(now, days),
+    ({ step, days }) => to - from <= MAX_STEPS * step * 1000 && from >= keptSince(now, days),
   );
   const { step } = fitting ?? resolutions[2];
   const since = startOf(from, step);

@@ -23,9 +23,9 @@ export interface RecorderOptions {
 /** The time for the page that is under way at the deadline. */
 const OVERTIME_MS = 2000;
 /** A write is repeated if another cycle has moved the bookmark just before it. */
-const MOST_TRIES = 10;
+const MAX_TRIES = 10;
 const FORGET_ROWS = 5000;
-const MOST_DEPLOYMENTS = 100;
+const MAX_DEPLOYMENTS = 100;
 const RELEASE_LENGTH = 200;
 
 /** Maintain's part of `traffic`. Several may run at once. */
@@ -76,12 +76,12 @@ export class TrafficRecorder {
 
   async #announce(now: number): Promise<void> {
     const { deployment } = this.#options;
-    for (let tries = 0; tries < MOST_TRIES && this.#unannounced !== undefined; tries++) {
+    for (let tries = 0; tries < MAX_TRIES && this.#unannounced !== undefined; tries++) {
       const name = this.#unannounced;
       const { bookmark, save } = await openBookmark(this.#store.traffic, now);
       const last = bookmark.releases.find((release) => release.deployment === deployment);
       const others = bookmark.releases.filter((release) => release !== last);
-      const releases = [...others, { deployment, name }].slice(-MOST_DEPLOYMENTS);
+      const releases = [...others, { deployment, name }].slice(-MAX_DEPLOYMENTS);
       const mark = entry({ kind: 'release', step: RELEASE_STEP, at_ms: now, name });
       if (last?.name === name || (await save({ releases }, [mark]))) this.#unannounced = undefined;
     }
@@ -96,7 +96,7 @@ export class TrafficRecorder {
   }
 
   async #add(entries: readonly Entry[], now: number): Promise<void> {
-    for (let tries = 0; tries < MOST_TRIES; tries++) {
+    for (let tries = 0; tries < MAX_TRIES; tries++) {
       const { save } = await openBookmark(this.#store.traffic, now);
       if (await save({}, entries)) return;
     }

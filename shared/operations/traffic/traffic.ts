@@ -4,7 +4,7 @@ import { demand, namedBox, type RequestOf } from '../requests/requests.ts';
 import type { LaneName, LaneTraffic, TrafficResponse } from '../responses/index.ts';
 import { isReadable, whyUnrecorded } from './access.ts';
 import { startOf } from './entries.ts';
-import { MOST_POINTS, NO_HISTORY, pointsOf, readHistory } from './history.ts';
+import { MAX_POINTS, NO_HISTORY, pointsOf, readHistory } from './history.ts';
 import { stepsOf } from './period.ts';
 import { readUpcoming } from './upcoming.ts';
 
@@ -32,7 +32,7 @@ export async function traffic(store: Operations, request: RequestOf<'traffic'>):
   }
 
   const found = [...new Set([...history.lanes.keys(), ...(upcoming?.lanes.keys() ?? [])])];
-  const shown = found.slice(0, Math.floor(MOST_POINTS / steps.starts.length));
+  const shown = found.slice(0, Math.floor(MAX_POINTS / steps.starts.length));
   const more =
     steps.isCut || history.more || shown.length < found.length || Boolean(upcoming?.unfinished.size);
   const quiet = {

@@ -8,8 +8,8 @@ import { backlogLimit, type LaneName } from '../responses/index.ts';
 import { laneColumns } from './entries.ts';
 import type { Steps } from './period.ts';
 
-const MOST_LANES = 500;
-const MOST_MS = 10_000;
+const MAX_LANES = 500;
+const MAX_MS = 10_000;
 
 export interface Upcoming {
   /** The messages by the start of their step, for each lane as JSON. */
@@ -24,12 +24,12 @@ export async function readUpcoming(
   filter: EntryFilter,
   now: number,
 ): Promise<Upcoming> {
-  const deadline = Deadline.in(Math.min(MOST_MS, closingTime().remainingMs()));
+  const deadline = Deadline.in(Math.min(MAX_MS, closingTime().remainingMs()));
   const asked = (await lanesWithMessages(store)).filter((lane) => matches(lane, filter));
   const query = { since: Math.max(since, now), until, step, rows: backlogLimit };
   const lanes = new Map<string, ReadonlyMap<number, number>>();
   const unfinished = new Set(asked.map((lane) => JSON.stringify(lane)));
-  for (const lane of asked.slice(0, MOST_LANES)) {
+  for (const lane of asked.slice(0, MAX_LANES)) {
     if (deadline.remainingMs() <= 0) break;
     const counts = await store.traffic.upcoming(lane, query);
     const messages = [...counts.values()].reduce((total, count) => total + count, 0);

@@ -54,13 +54,13 @@ export function shareOf({ since, until }: Period, ms: number): number {
 
 const DAY_MINUTES = 1440;
 const TICK_MINUTES = [1, 5, 15, 30, 60, 180, 360, 720, ...[1, 2, 7].map((days) => days * DAY_MINUTES)];
-const MOST_TICKS = 4.5;
+const MAX_TICKS = 4.5;
 
 /** Labels at round local times. They follow the wall clock, also across a change to summer time. */
 export function ticksOf(period: Period): { share: number; text: string }[] {
   const untilMs = Date.parse(period.until);
   const minutes = (untilMs - Date.parse(period.since)) / 60_000;
-  const every = TICK_MINUTES.find((each) => minutes / each <= MOST_TICKS) ?? 14 * DAY_MINUTES;
+  const every = TICK_MINUTES.find((each) => minutes / each <= MAX_TICKS) ?? 14 * DAY_MINUTES;
   const ticks = [];
   for (let minute = 0; ; minute += every) {
     const ms = new Date(period.since).setHours(0, minute, 0, 0);

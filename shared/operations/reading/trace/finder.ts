@@ -7,10 +7,10 @@ import { listed } from '../list.ts';
 import { jsonOf } from '../show.ts';
 
 /** The most messages in one trace. */
-export const MOST_MESSAGES = 100;
+export const MAX_MESSAGES = 100;
 /** Each external id is looked up in each source, so both are limited. */
-const MOST_SOURCES = 20;
-const MOST_EXTERNAL_IDS = 10;
+const MAX_SOURCES = 20;
+const MAX_EXTERNAL_IDS = 10;
 
 const boxes = ['outbox', 'inbox'] as const;
 /**
@@ -60,7 +60,7 @@ export class Finder {
 
   async byEnding(ending: string): Promise<void> {
     for (const box of boxes) {
-      const { ids } = await this.#store.idsEndingIn(box, { ending, rows: this.#rows, most: MOST_MESSAGES });
+      const { ids } = await this.#store.idsEndingIn(box, { ending, rows: this.#rows, most: MAX_MESSAGES });
       for (const id of ids) await this.#load(box, id, true);
     }
   }
@@ -75,7 +75,7 @@ export class Finder {
 
   /** Reads a bounded number of rows of each stretch, because no index holds a correlation id. */
   async search(clues: Clues): Promise<void> {
-    const query = { ...clues, rows: this.#rows, most: MOST_MESSAGES + MOST_SOURCES };
+    const query = { ...clues, rows: this.#rows, most: MAX_MESSAGES + MAX_SOURCES };
     const hits = new Map<string, { box: Box; id: string; exact: boolean }>();
     const sources = new Set<string>();
     const cut: { stretch: Stretch; row: Row }[] = [];
@@ -90,12 +90,12 @@ export class Finder {
       }
     }
     this.stopped = cut.length > 0 ? stopAt(cut, this.#rows) : null;
-    this.overflowed ||= hits.size > MOST_MESSAGES;
+    this.overflowed ||= hits.size > MAX_MESSAGES;
     const exactFirst = [...hits.values()].sort((a, b) => Number(b.exact) - Number(a.exact));
-    for (const { box, id, exact } of exactFirst.slice(0, MOST_MESSAGES)) await this.#load(box, id, exact);
+    for (const { box, id, exact } of exactFirst.slice(0, MAX_MESSAGES)) await this.#load(box, id, exact);
     await this.#byExternalIds(
-      clues.externalIds.slice(0, MOST_EXTERNAL_IDS),
-      [...sources].slice(0, MOST_SOURCES),
+      clues.externalIds.slice(0, MAX_EXTERNAL_IDS),
+      [...sources].slice(0, MAX_SOURCES),
     );
   }
 
@@ -117,7 +117,7 @@ export class Finder {
 
   async #fromArchive(ids: readonly string[], exact: boolean): Promise<void> {
     if (this.archive !== 'searched' || ids.length === 0) return;
-    for (const row of await this.#store.archived(ids, MOST_MESSAGES))
+    for (const row of await this.#store.archived(ids, MAX_MESSAGES))
       this.#keep('outbox', row, { exact, archived: true });
   }
 
