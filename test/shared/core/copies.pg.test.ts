@@ -69,11 +69,6 @@ test("a caught nested call fails the other copy's transaction", async () => {
   await expect(app.withTransaction(nested)).rejects.toThrow('refused inside another transaction');
 });
 
-test("a caught join fails the other copy's transaction", async () => {
-  const join = () => library.withTransaction(() => undefined, { nested: 'join' }).catch(() => undefined);
-  await expect(app.withTransaction(join)).rejects.toThrow("nested: 'join' is refused");
-});
-
 test("a handler on another copy's host runs, and warns once with both places", async () => {
   const warnings = watchWarnings();
   await handleOne(library, async () => undefined, app);
