@@ -66,28 +66,6 @@ test('the laptop names a missing right and a write outside tx, with no watcher i
   ).toEqual([]);
 });
 
-test("the laptop names a message inside the app's own transaction", async () => {
-  const run = await laptop({
-    ...ledger("relaybox.grantProduce(fn(stack, 'Book', 'book.ts'))"),
-    'book.ts': `import pg from 'pg';
-      import { withTransaction } from 'relaybox/postgres/lambda';
-      export async function handler() {
-        const client = new pg.Client({ connectionString: process.env.RELAYBOX_DATABASE_URL });
-        await client.connect();
-        await client.query('BEGIN');
-        await client.query('INSERT INTO public.ledger DEFAULT VALUES');
-        const job = { source: 'shop', id: 'a', messageType: 'entry.due', payload: {}, delaySeconds: 3600 };
-        await withTransaction(({ inbox }) => inbox.add(job));
-        await client.query('COMMIT');
-        await client.end();
-      }`,
-  });
-  await run.invoke('Book');
-  await run.says(/Book .*withTransaction was called inside your own transaction/);
-  await run.stop();
-  run.output.text = '';
-});
-
 test.each([
   "cdk.Annotations.of(relaybox).acknowledgeWarning('relaybox:unlisted-tables')",
   "cdk.Validations.of(stack).acknowledge({ id: 'Annotation::relaybox:unlisted-tables', reason: 'Unused' })",

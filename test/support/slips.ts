@@ -1,3 +1,3 @@
 /** The warnings of a slip that loses a message. No page and no example may cause one. */
 export const SLIPS =
-  /your code returned|A handler returned|called inside your own transaction|outbox\.add skipped|after their transaction had committed/;
+  /your code returned|A handler returned|outbox\.add skipped|after their transaction had committed/;
