@@ -27,7 +27,7 @@ export class UnitOfWork<Tx> {
   /** Rejects unless all of the work is known to be committed. */
   async commit(): Promise<void> {
     if (this.#transaction) this.scope.assertOpen();
-    const incomplete = await this.scope.finish();
+    const incomplete = await this.scope.seal();
     clearTimeout(this.#timer);
     if (incomplete) {
       this.#destroy();

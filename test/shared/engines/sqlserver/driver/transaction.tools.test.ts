@@ -129,7 +129,7 @@ describe.each(Object.entries(requests))('%s that was not awaited', (_, write) =>
     const { transaction, scope, tx, sent } = await (await start())();
     await Promise.all([write(tx), tx.query(open, [])]);
     await Promise.all([write(tx), tx.query(undo, []), tx.query('INSERT later', [])]);
-    const problem = await scope.finish();
+    const problem = await scope.seal();
     await transaction.commit();
     expect(problem).toBeUndefined();
     // The rows of a bulk load are a request of another kind.
@@ -153,7 +153,7 @@ test('a handler that returns before its writes fails, and their rejections do no
   void tx.query('INSERT written', []);
   void tx.request().query('INSERT later');
   await pause(100);
-  const problem = await scope.finish();
+  const problem = await scope.seal();
   await transaction.rollback();
   expect(problem?.message).toContain('still running');
   expect(await sent()).toBe('rollback');
@@ -210,7 +210,7 @@ describe('a prepared statement', () => {
 test('a handler can return as soon as it has unprepared its statement', async () => {
   const { transaction, scope, tx, sent } = await (await start())();
   await (await prepare(tx)).unprepare();
-  expect(await scope.finish()).toBeUndefined();
+  expect(await scope.seal()).toBeUndefined();
   await transaction.commit();
   expect(await sent()).toBe('sp_unprepare, commit');
 });
