@@ -15,7 +15,7 @@ export function since(then: Instant): number {
 
 /** A deadline that errs on the early side. */
 export class Deadline {
-  /** If true, the time left never shrinks, so each job and each statement gets the full limit. */
+  /** If true, the time left never shrinks, so each task and each statement gets the full limit. */
   readonly slides: boolean;
   readonly #start = instant();
   readonly #ms: number;

@@ -22,7 +22,7 @@ export type HoldLeases = (
   forMs: number,
 ) => Promise<void>;
 
-/** What a job needs while its lease is being renewed. */
+/** What a task needs while its lease is being renewed. */
 export interface Renewal {
   readonly leaseLost: LeaseSignal;
   readonly holdLeases: HoldLeases | undefined;

@@ -43,9 +43,9 @@ export class Lag {
   }
 
   /** Call it whenever the type has nothing to claim. */
-  noteNothingDue(openJobs: number): void {
+  noteNothingDue(openTasks: number): void {
     // Any number of messages may wait behind a key that is running.
-    if (this.#latest === 'keyed' && openJobs > 0) return;
+    if (this.#latest === 'keyed' && openTasks > 0) return;
     const now = Date.now();
     const wasIdle = this.#latest === undefined;
     this.#caughtUpAt = Math.max(this.#caughtUpAt, wasIdle ? now - IDLE_BEHIND_MS : now);

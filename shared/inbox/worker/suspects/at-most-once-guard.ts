@@ -3,7 +3,7 @@ import { Deadline } from '../../../core/deadline.ts';
 
 /**
  * The longest time for which one suspect holds back the guarded handlers. A message that crashes its process
- * usually does so early, and a long job must not stop those handlers until it ends.
+ * usually does so early, and a long task must not stop those handlers until it ends.
  */
 const HOLD_MS = 10_000;
 
@@ -52,7 +52,7 @@ export class AtMostOnceGuard {
     const timer = setTimeout(() => late.abort(), Math.max(0, ms));
     await once(this.#changes, 'empty', { signal: late.signal }).catch(() => undefined);
     clearTimeout(timer);
-    // Any claim that is still open is a long job. Forget it, or each of a crash's many suspects would wait for it
+    // Any claim that is still open is a long task. Forget it, or each of a crash's many suspects would wait for it
     // again.
     this.#claims.clear();
   }

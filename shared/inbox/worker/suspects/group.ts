@@ -15,7 +15,7 @@ const currentMember = new AsyncLocalStorage<GroupMember>();
  * | draining | the first member in line, once the others' claims close  | the last member in line has had its turn |
  * | alone    | no member                                                | the suspect's outcome is written         |
  *
- * A crash leaves many suspects, and each drain takes as long as the slowest running job. To avoid one drain for
+ * A crash leaves many suspects, and each drain takes as long as the slowest running task. To avoid one drain for
  * each suspect, a member keeps its turn for as long as it had to wait, or until it claims no more suspects.
  */
 export class IsolationGroup {

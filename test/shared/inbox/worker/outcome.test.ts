@@ -4,7 +4,7 @@ import { outcomeOf } from '../../../../shared/inbox/worker/outcome.ts';
 const retry = { firstSeconds: 100, factor: 10, maxSeconds: 1e6 };
 const error = { cause: 'error', reason: 'no stock' };
 const outcome = (move, failure = error, { message = { attempt: 2 }, ...more } = {}) =>
-  outcomeOf(message, failure, { move, retry, jobSize: 3, ...more });
+  outcomeOf(message, failure, { move, retry, taskSize: 3, ...more });
 const nearBackoff = (seconds) => expect.toSatisfy((wait) => wait > seconds / 3 && wait <= seconds * 1.5);
 
 it('uses an attempt only for a retry, a rejection, and an outage that is the message’s own', () => {

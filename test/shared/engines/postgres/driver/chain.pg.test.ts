@@ -47,7 +47,7 @@ async function worker({ url = db.url, query = '', max = 2 } = {}) {
   const proxy = await chainProxy(url);
   const database = connect({ url: proxy.url + query }, { max });
   onTestFinished(() => database.end());
-  const backlog = { claimedAt: performance.now(), waitingJobs: () => 9, nextLimits: () => LIMITS };
+  const backlog = { claimedAt: performance.now(), waitingTasks: () => 9, nextLimits: () => LIMITS };
   const begin = (limits = {}) => database.begin({ ...LIMITS, backlog: { ...backlog }, ...limits });
   type Begun = Awaited<ReturnType<typeof begin>>;
   async function finish(transaction: Begun, n: number): Promise<void> {
@@ -110,7 +110,7 @@ test("the rollback of a BEGIN that no job took brings back nothing of the last j
 describe('no BEGIN is sent ahead', () => {
   test('for more jobs than are waiting', async () => {
     const { proxy, backlog, begin, finish } = await worker({ max: 3 });
-    backlog.waitingJobs = () => 1;
+    backlog.waitingTasks = () => 1;
     const [first, second, third] = [await begin(), await begin(), await begin()];
     await Promise.all([finish(first, 1), finish(second, 2)]);
     await finish(third, 3);
@@ -277,7 +277,7 @@ describe('a confirmed COMMIT stands', () => {
 
 test('a COMMIT that fails begins nothing, and does not end the chain', async () => {
   const { backlog, begin, finish, job, isBegun } = await worker();
-  backlog.waitingJobs = () => 1;
+  backlog.waitingTasks = () => 1;
   const first = await begin();
   await first.tx.query('INSERT INTO effects VALUES (7)');
   await expect(finish(first, 7)).rejects.toThrow('duplicate key');

@@ -1,18 +1,18 @@
 /**
- * How much time a job gets, and whether it may start.
+ * How much time a task gets, and whether it may start.
  *
- * A job gets what is left of its run and of its lease. It starts only with time to spare, the *reserve*. That is what
- * its type's slowest recent job took, and more if the jobs are uneven, up to half the timeout. With
+ * A task gets what is left of its run and of its lease. It starts only with time to spare, the *reserve*. That is what
+ * its type's slowest recent task took, and more if the tasks are uneven, up to half the timeout. With
  * `onLeaseLost: 'fail'`, the reserve is at least a quarter of the timeout, or 30 s if that is less.
  *
  * The exceptions:
  *
- * - A job always starts if a new run would offer hardly more. For the same reason, a short timeout has less reserve.
+ * - A task always starts if a new run would offer hardly more. For the same reason, a short timeout has less reserve.
  * - If no run follows at once, the time that this one leaves is lost. So it learns no reserve.
  * - The halves of a failed batch need no reserve, because they use the one that was kept for the batch.
- * - A run without an end needs none either. Each job gets the whole timeout, or goes back if its lease is too short.
+ * - A run without an end needs none either. Each task gets the whole timeout, or goes back if its lease is too short.
  *
- * With or without a reserve, a job needs as much time as the slowest success of the latest run took.
+ * With or without a reserve, a task needs as much time as the slowest success of the latest run took.
  */
 import { Deadline } from '../../../core/deadline.ts';
 import { fits, isFullTime, noticeMs } from '../../attempt/slots.ts';
@@ -20,12 +20,12 @@ import type { LaneSettings } from '../options.ts';
 import type { Run } from '../run.ts';
 import type { Durations } from './durations.ts';
 
-/** The reserve is the peak, plus this many times the gap between the peak and a typical job. */
+/** The reserve is the peak, plus this many times the gap between the peak and a typical task. */
 const HEADROOM = 4;
 const AT_MOST_ONCE_MS = 30_000;
-/** No reserve takes this part of a timeout, so that a run has time to start jobs after its margins. */
+/** No reserve takes this part of a timeout, so that a run has time to start tasks after its margins. */
 const UNRESERVED_MS = 4_000;
-/** A job that has this share of the time of its claim's first job counts as having all of it. */
+/** A task that has this share of the time of its claim's first task counts as having all of it. */
 const WHOLE = 0.99;
 
 type Timing = Pick<
@@ -33,18 +33,18 @@ type Timing = Pick<
   'deadline' | 'marginMs' | 'leaseMs' | 'keepLeased' | 'onLeaseLost' | 'followed'
 >;
 
-/** The time of one claim's jobs. */
+/** The time of one claim's tasks. */
 export interface ClaimTime {
-  /** The limit of a job that starts now. */
+  /** The limit of a task that starts now. */
   leftMs(): number;
   /** True if a new run would offer hardly more. Only then does a timeout use up an attempt. */
   isFull(): boolean;
-  /** @param halved the job is part of a batch that has failed */
+  /** @param halved the task is part of a batch that has failed */
   mayStart(halved: boolean): boolean;
 }
 
 /** Applies these rules to one type during one run. */
-export class JobTime {
+export class TaskTime {
   readonly #timing: Timing;
   readonly #durations: Durations;
   readonly #run: Pick<Run, 'fullMs'>;
@@ -68,21 +68,21 @@ export class JobTime {
   }
 
   /**
-   * When the jobs of a claim must have ended. Call it before the claim is sent, so that this passes before the
-   * database's lease does. Even under a renewed lease, a job waits for a slot no longer than one timeout.
+   * When the tasks of a claim must have ended. Call it before the claim is sent, so that this passes before the
+   * database's lease does. Even under a renewed lease, a task waits for a slot no longer than one timeout.
    */
   newLease(): Deadline {
     const { keepLeased, leaseMs, marginMs } = this.#timing;
     return Deadline.in(Math.min(2 * this.#timeoutMs, keepLeased ? Infinity : leaseMs) - marginMs);
   }
 
-  /** The limit of a job that starts now. */
+  /** The limit of a task that starts now. */
   leftMs(lease?: Deadline): number {
     const { deadline, marginMs } = this.#timing;
     return Math.min(deadline.remainingMs() - marginMs, lease?.remainingMs() ?? Infinity);
   }
 
-  /** For about how long jobs may still start under this lease. */
+  /** For about how long tasks may still start under this lease. */
   startWithinMs(lease: Deadline): number {
     if (this.#timing.deadline.slides) return lease.remainingMs() - this.leftMs();
     return this.leftMs(lease) - this.#reserveMs();
@@ -110,7 +110,7 @@ export class JobTime {
     return fits(this.leftMs(), this.#run.fullMs, this.#durations.slowestMs ?? unknownMs);
   }
 
-  /** The reserve must end before the job's signal is aborted. */
+  /** The reserve must end before the task's signal is aborted. */
   #hasReserve(leftMs: number): boolean {
     return isFullTime(leftMs, this.#run.fullMs) || leftMs - noticeMs(leftMs) >= this.#reserveMs();
   }
