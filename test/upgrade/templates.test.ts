@@ -10,21 +10,7 @@ import { LAYOUTS, type Layout, splitService } from '../support/infra/split-servi
 process.env['CDK_VALIDATION'] = 'false';
 
 /** Parts of the names of resources, properties, policies and layouts that this version changes on purpose. Empty it after a release. */
-const CHANGED: readonly string[] = [
-  'RelayboxMonitoring',
-  'Tracing',
-  'MaximumConcurrency',
-  'maxReceiveCount',
-  'RELAYBOX_DESTINATION_LIMITS',
-  'RELAYBOX_FORMER_SCHEMA',
-  'RELAYBOX_HANDLER_PARALLELISM',
-  'RELAYBOX_LATE_SECONDS',
-  'RELAYBOX_LOGINS',
-  'RELAYBOX_OUTBOX_RETENTION_DAYS',
-  'RELAYBOX_SCHEMA',
-  'RELAYBOX_SERVICE_NAME',
-  'RELAYBOX_UNORDERED',
-];
+const CHANGED: readonly string[] = [];
 
 /** Of an asset, of a Lambda version, and of a migration's settings. */
 const HASH = /[0-9a-f]{64}|[0-9a-f]{32}\b|\([0-9a-f]{8}\)/g;
@@ -50,9 +36,7 @@ test('the stacks of the last release keep their templates, but for hashes', asyn
 async function splitStacks(folder: string, layout: Layout): Promise<Record<string, object>> {
   const cdk = createRequire(resolve(folder, 'package.json'))('aws-cdk-lib');
   const constructs = await import(pathToFileURL(resolve(folder, 'infra/index.ts')).href);
-  const stacks = Object.entries(
-    templatesOf(splitService(cdk, constructs, layout, folder === '.' ? { logins: false } : {})),
-  );
+  const stacks = Object.entries(templatesOf(splitService(cdk, constructs, layout)));
   return Object.fromEntries(
     stacks.map(([path, { Resources = {}, Outputs }]) => [
       path,

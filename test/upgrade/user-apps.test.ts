@@ -6,15 +6,7 @@ import { identities } from '../releases/stacks.ts';
 import { asAdmin, createEmptyDatabase } from '../support/database.ts';
 import { Stack, type Template } from './cloudformation.ts';
 import { Lambda } from './lambda.ts';
-import {
-  example,
-  type Files,
-  readme,
-  readyMadeApp,
-  startGuide,
-  synthesise,
-  withContext,
-} from './user-apps.ts';
+import { example, type Files, readme, readyMadeApp, startGuide, synthesise } from './user-apps.ts';
 
 // The CDK's CloudFormation rules take seconds to load, and other tests run them.
 process.env['CDK_VALIDATION'] = 'false';
@@ -27,26 +19,13 @@ interface UserApp {
   readonly stack: string;
   /** What its user has run in the database before the first deployment. */
   readonly prepare?: string;
-  /** What the synth says to the unchanged app, and the edit that follows that advice. */
-  readonly step?: { readonly says: RegExp; readonly edit: (files: Files) => Files };
 }
 
-const editing = (path: string, change: (text: string) => string) => (files: Files) => ({
-  ...files,
-  [path]: change(files[path] ?? ''),
-});
 const serverless = example(last, 'serverless');
 
 const APPS: Record<string, UserApp> = {
   'the README': { files: readme(last), stack: 'Readme' },
-  'the start guide': {
-    files: startGuide(last),
-    stack: 'ShopStack',
-    step: {
-      says: /logins: false/,
-      edit: editing('lib/shop-stack.ts', (code) => code.replace("'Relaybox', {", '$& logins: false,')),
-    },
-  },
+  'the start guide': { files: startGuide(last), stack: 'ShopStack' },
   'the jobs example': {
     files: example(last, 'jobs', { paymentsUrl: 'https://pay.example' }),
     stack: 'Billing',
@@ -59,14 +38,11 @@ const APPS: Record<string, UserApp> = {
   },
   'the ready-made app': { files: readyMadeApp(last), stack: 'Relaybox' },
   'the ready-made app with the example and an inbox': {
-    files: readyMadeApp(last, { 'relaybox:example': true, 'relaybox:inboxes': [{ source: 'payments' }] }),
+    files: readyMadeApp(last, {
+      'relaybox:example': true,
+      'relaybox:inboxes': [{ source: 'payments', messageTypes: ['payment.made'] }],
+    }),
     stack: 'Relaybox',
-    step: {
-      says: /senders.*messageTypes/s,
-      edit: editing('cdk.json', (config) =>
-        withContext(config, { 'relaybox:inboxes': [{ source: 'payments', messageTypes: ['payment.made'] }] }),
-      ),
-    },
   },
 };
 
@@ -115,7 +91,7 @@ async function startAccount() {
   return { pool: db.pool, lambda, stack: new Stack(lambda) };
 }
 
-test.each(Object.entries(APPS))('%s upgrades with at most one step, and loses nothing', async (_, app) => {
+test.each(Object.entries(APPS))('%s upgrades unchanged, and loses nothing', async (_, app) => {
   const { pool, lambda, stack } = await startAccount();
   const before = await synthesise(app.files, last);
   if (app.prepare) await pool.query(app.prepare);
@@ -127,9 +103,7 @@ test.each(Object.entries(APPS))('%s upgrades with at most one step, and loses no
   );
   const rights = await rightsIn(pool);
 
-  if (app.step)
-    await expect(synthesise(app.files, '.').then(() => 'no error')).rejects.toThrow(app.step.says);
-  const after = await synthesise(app.step?.edit(app.files) ?? app.files, '.');
+  const after = await synthesise(app.files, '.');
 
   for (const [name, template] of Object.entries(before)) {
     expect(stores(after[name]), name).toMatchObject(stores(template));

@@ -73,7 +73,7 @@ export function readyMadeApp(release: string, context: object = {}): Files {
   return { 'cdk.json': withContext(config, settings) };
 }
 
-export function withContext(config: string, context: object): string {
+function withContext(config: string, context: object): string {
   const parsed = JSON.parse(config);
   return JSON.stringify({ ...parsed, context: { ...parsed.context, ...context } });
 }

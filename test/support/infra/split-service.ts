@@ -79,12 +79,7 @@ export const LAYOUTS = {
 } satisfies Record<string, Layout>;
 
 /** Builds a layout with a release's CDK and constructs. */
-export function splitService(
-  cdk: typeof Cdk,
-  constructs: typeof Constructs,
-  layout: Layout,
-  props: Partial<Constructs.RelayboxProps> = { logins: false },
-): Cdk.App {
+export function splitService(cdk: typeof Cdk, constructs: typeof Constructs, layout: Layout): Cdk.App {
   const { aws_ec2: ec2, aws_lambda: lambda } = cdk;
   const context = { 'aws:cdk:bundling-stacks': [], 'aws:cdk:disable-asset-staging': true };
   const app = new cdk.App({ context, treeMetadata: false });
@@ -119,7 +114,7 @@ export function splitService(
   const relaybox = new constructs.Relaybox(shop, 'Relaybox', {
     source: 'shop',
     database,
-    ...props,
+    logins: false,
     destinations,
     inboxes: [{ source: 'payments', messageTypes: ['paid'] }],
     ...placement,
