@@ -100,7 +100,7 @@ describe('in any server language', () => {
     const signal = new AbortController().signal;
     const work = {
       open: () => ({ context: { headers: {} }, run: ({ transaction }) => transaction.tx.query(statement) }),
-      mark: (transaction) => commit(transaction, undefined),
+      end: (transaction) => commit(transaction, undefined),
     };
     const end = await attempt(work, { store, limitMs: 20_000, fullTime: true, signal, drainMs: 1 });
     await holder.query('ROLLBACK');
