@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import pg from 'pg';
 import { freePort } from '../../shared/testing/postgres.ts';
 
+/** The section `[pgbouncer]`, but `connect_query` goes to the databases. */
 type Settings = Readonly<Record<string, string | number>>;
 
 export interface Pooler {
@@ -76,12 +77,14 @@ function createFolder(): string {
 
 function configure(cwd: string, url: string, settings: Settings): void {
   const { hostname, port, username, password } = new URL(url);
-  const lines = Object.entries(settings).map(([name, value]) => `${name} = ${value}`);
+  const { connect_query: connectQuery, ...general } = settings;
+  const onConnect = connectQuery ? ` connect_query='${String(connectQuery).replaceAll("'", "''")}'` : '';
+  const lines = Object.entries(general).map(([name, value]) => `${name} = ${value}`);
   writeFileSync(join(cwd, 'users'), `"${username}" "${decodeURIComponent(password)}"\n`);
   writeFileSync(
     join(cwd, 'pgbouncer.ini'),
     `[databases]
-* = host=${hostname} port=${port}
+* = host=${hostname} port=${port}${onConnect}
 [pgbouncer]
 listen_addr = 127.0.0.1
 unix_socket_dir =

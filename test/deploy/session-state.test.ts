@@ -1,4 +1,4 @@
-/** Behind PgBouncer, a reset reaches the pooler's other clients. */
+/** Behind PgBouncer, a reset reaches the pooler's other clients. `session-settings.test.ts` has the changed settings. */
 import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { inboxHandler, type PostgresTx, withTransaction } from '../../shared/lambda/postgres/index.ts';
@@ -52,14 +52,6 @@ test.each([
   const after = await sharedSession();
   expect(await after((tx) => tx.query(text))).toEqual({ handled: 1, undisturbed: true, state: '', locks: 0 });
 });
-
-test.each(["SET app.tenant = 'acme'", "SELECT set_config('app.tenant', 'acme', false)"])(
-  '%s does not reach another client',
-  async (text) => {
-    const after = await sharedSession();
-    expect(await after((tx) => tx.query(text))).toMatchObject({ handled: 1, state: '' });
-  },
-);
 
 test.each<[string, (tx: PostgresTx) => Promise<unknown>]>([
   ['throws', (tx) => failUnderLock(tx, "SET app.tenant = 'acme'; SELECT pg_advisory_lock(42)")],

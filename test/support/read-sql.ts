@@ -13,7 +13,7 @@ export const readSql = {
       control.savepointParts(sql)?.map(({ savepoint }) => savepoint),
       control.mayOnlyRead(sql),
       settings.settingChanges(sql),
-      sessionStateOf(sql),
+      sessionStateOf(sql, undefined, false),
     ];
   },
   sqlserver: (text: string): unknown[] => [controlOf(text), batchOf(text)],

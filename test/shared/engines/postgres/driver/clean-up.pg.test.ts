@@ -67,11 +67,35 @@ describe.each(entries(db.url))('$name', ({ run }) => {
     expect(await run(({ tx }) => locking(tx))).toBe(commits);
     expect(await advisoryLocks(db.pool)).toBe(0);
   });
+
+  test("keeps a sequence's cached numbers after a commit and after a rollback", async () => {
+    await db.pool.query('CREATE TABLE orders (id integer GENERATED ALWAYS AS IDENTITY (CACHE 1000))');
+    onTestFinished(async () => void (await db.pool.query('DROP TABLE orders')));
+    const insert = 'INSERT INTO orders DEFAULT VALUES';
+    for (const text of [insert, insert, `${insert}; SELECT 1 / 0`, insert])
+      await run(({ tx }) => tx.query(text));
+    const { rows } = await db.pool.query('SELECT id FROM orders ORDER BY id');
+    expect(rows.map(({ id }) => id)).toEqual([1, 2, 4]);
+  });
 });
 
 test('a job that was begun ahead inherits nothing, and its rollback brings nothing back', async () => {
   const proxy = await chainProxy(db.url);
   expect(await runBacklog(proxy.url)).toEqual(Array(8).fill(''));
+  expect(proxy.chained()).toBeGreaterThan(0);
+});
+
+test("a job that was begun ahead goes on with a sequence's cached numbers", async () => {
+  await db.pool.query(
+    "CREATE SEQUENCE numbers CACHE 1000; ALTER TABLE effects ADD id int DEFAULT nextval('numbers')",
+  );
+  onTestFinished(
+    async () => void (await db.pool.query('ALTER TABLE effects DROP id; DROP SEQUENCE numbers')),
+  );
+  const proxy = await chainProxy(db.url);
+  await runBacklog(proxy.url);
+  // Each of the worker's two connections draws one block of numbers.
+  expect((await db.pool.query('SELECT id FROM effects WHERE id > 2000')).rows).toEqual([]);
   expect(proxy.chained()).toBeGreaterThan(0);
 });
 
@@ -84,6 +108,20 @@ test('the clean-up takes no round trip of its own, and keeps prepared statements
   expect(await withTransaction(({ tx }) => tx.query(prepared), options)).toMatchObject({ rowCount: 1 });
   await expect(withTransaction(({ tx }) => tx.query('SELECT 1/0'), options)).rejects.toThrow('by zero');
   expect(proxy.requests).toHaveLength(6);
+});
+
+test('a pooler that only rolls an abandoned transaction back gets a session without the changed setting', async () => {
+  const proxy = await chainProxy(db.url);
+  const set = "SET app.tenant = 'acme'";
+  await withTransaction(({ tx }) => tx.query(set), optionsAt(`${proxy.url}?pgbouncer=true`));
+  const [ending] = String(proxy.requests.at(-1)).match(/COMMIT;[^\0]*/) ?? [];
+
+  const session = await db.pool.connect();
+  onTestFinished(() => session.release(true));
+  for (const text of ['BEGIN', set, String(ending)]) await session.query(text);
+  expect(session.getTransactionStatus()).toBe('T');
+  await session.query('ROLLBACK');
+  expect((await session.query('SHOW app.tenant')).rows).toEqual([{ 'app.tenant': '' }]);
 });
 
 test('if the clean-up fails, each outcome stands, nothing is inherited, and a warning names the cause', async () => {

@@ -57,7 +57,6 @@ const STATES = [
   "EXECUTE format('DECLARE %I CURSOR WITH HOLD FOR SELECT 1', gen_random_uuid())",
   'LISTEN news',
   'PERFORM pg_advisory_lock_shared(7)',
-  "PERFORM nextval('public.numbers')",
 ];
 
 /** Ways to make a state that no reader of the text can see. The trigger fires at the COMMIT. */
@@ -73,10 +72,7 @@ const routines = STATES.map(
     CREATE TABLE t${n} (); GRANT INSERT ON t${n} TO PUBLIC;
     CREATE CONSTRAINT TRIGGER t AFTER INSERT ON t${n} INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION g${n}()`,
 );
-const NUMBERS = `CREATE SEQUENCE numbers; GRANT ALL ON numbers TO PUBLIC;
-  CREATE FUNCTION last_number() RETURNS bigint LANGUAGE plpgsql AS $$ BEGIN RETURN currval('public.numbers');
-  EXCEPTION WHEN object_not_in_prerequisite_state THEN RETURN NULL; END $$`;
-await db.sql({ postgres: [NUMBERS, ...routines].join(';'), sqlserver: '' });
+await db.sql({ postgres: routines.join(';'), sqlserver: '' });
 
 const CHANGES = [
   'SET search_path = acme, public',
@@ -162,7 +158,7 @@ const ENDINGS = {
 const ORDINARY = ['throw', 'a failed statement', "the server's timeout"];
 
 /** Relaybox sets these three for each transaction, to the time that is left. */
-const SESSION = `SELECT current_user, session_user, to_regclass('staging') AS temporary, public.last_number(),
+const SESSION = `SELECT current_user, session_user, to_regclass('staging') AS temporary,
   ARRAY(SELECT name FROM pg_cursors) AS cursors, ARRAY(SELECT pg_listening_channels()) AS channels,
   ARRAY(SELECT objid FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()) AS locks,
   coalesce(current_setting('app.tenant', true), '') AS tenant,

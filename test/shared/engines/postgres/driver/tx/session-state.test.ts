@@ -3,15 +3,18 @@ import { outlineOf } from '../../../../../../shared/engines/postgres/driver/tx/o
 import { sessionStateOf } from '../../../../../../shared/engines/postgres/driver/tx/session-state.ts';
 import { settingChanges } from '../../../../../../shared/engines/postgres/driver/tx/setting-changes.ts';
 
-function stateOf(text: string, values?: unknown[]) {
+function stateOf(text: string, values?: unknown[], hasRole = false) {
   const sql = outlineOf(text);
-  return sessionStateOf(sql, settingChanges(sql, values));
+  return sessionStateOf(sql, settingChanges(sql, values), hasRole);
 }
 
 test.each<[string, string, unknown[]?]>([
   ["SET LOCAL app.a = 'a'; SET app.b = 'b'", 'settings'],
   ["SET local.tenant = 'a'", 'settings'],
   ['SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY', 'settings'],
+  ['RESET ALL', 'settings'],
+  ['RESET role.name', 'settings'],
+  ['DO $$ BEGIN RESET statement_timeout; END $$', 'settings'],
   ['SELECT set_config($1, $2, $3)', 'settings', ['app.tenant', 'a', false]],
   ["SELECT set_config('app.a', ', true)', false), set_config('app.b', '', true)", 'settings'],
   ['DO $$ BEGIN SET search_path = acme; END $$', 'settings'],
@@ -30,7 +33,15 @@ test.each<[string, string, unknown[]?]>([
   expect(stateOf(text, values)).toEqual([state]);
 });
 
-// A needless reset would pin an RDS Proxy, and erase PgBouncer's `connect_query`.
+test.each(['RESET ROLE', 'DO $$ BEGIN RESET ROLE; END $$'])(
+  '%s changes only a session that has a role',
+  (text) => {
+    expect(stateOf(text, [], true)).toEqual(['settings']);
+    expect(stateOf(text, [], false)).toEqual([]);
+  },
+);
+
+// A needless clean-up would pin an RDS Proxy, and cost PgBouncer a server session.
 test.each<[string, unknown[]?]>([
   ['SET TRANSACTION READ ONLY; SET /* here */ LOCAL "a.b" = 1; SET CONSTRAINTS ALL DEFERRED'],
   ["SET LOCAL a.b = 'tea set'; UPDATE users SET a = 1"],
@@ -41,6 +52,7 @@ test.each<[string, unknown[]?]>([
   ["DO $$ BEGIN EXECUTE format('SET LOCAL %s = 1', setting); END $$"],
   ["DO $$ BEGIN EXECUTE 'UPDATE ' || name || ' SET a = 1'; END $$"],
   ["DO $$ BEGIN INSERT INTO notes VALUES ('Set up'); RAISE NOTICE 'set a to 1'; END $$"],
+  ['DO $$ BEGIN ALTER TABLE users RESET (fillfactor); UPDATE users SET reset = true; END $$'],
   ['DO $$ BEGIN /* SET app.a = 1; */ END $$'],
   ["INSERT INTO notes VALUES ('DO $$ BEGIN SET a = 1; END $$') ON CONFLICT (id) DO UPDATE SET a = 1"],
   ["SELECT 'pg_advisory_lock(1)', pg_advisory_xact_lock(1)"],
