@@ -12,7 +12,7 @@ import { sharedAdmin, sharedConnections } from '../../shared/lambda/runtime/conn
 import { HARNESS } from '../../shared/lambda/runtime/harness.ts';
 import { readSettings, type Settings } from '../../shared/lambda/settings/environment.ts';
 import type { HandlerContextOf } from '../../shared/lambda/transaction/bound-handler.ts';
-import type { TransactionTools } from '../../shared/lambda/transaction/bound-transaction.ts';
+import type { TransactionTools } from '../../shared/lambda/transaction/tools.ts';
 import type { NewInboxMessage } from '../../shared/message/inbox-message.ts';
 import type { Message, OutgoingMessage } from '../../shared/message/message.ts';
 import type { Publisher } from '../../shared/publish/publisher.ts';

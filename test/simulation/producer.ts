@@ -90,7 +90,7 @@ export async function addJobs(world: World, deployment: Deployment, sending: Sen
   const store = new MemoryInboxStore(world.inbox);
   const tx = await store.begin({ idleMs: Infinity, lockMs: Infinity, statementMs: Infinity });
   for (const message of messages)
-    await addToInbox((rows) => store.add(tx, rows), forInbox(message, world.settings), { added() {} });
+    await addToInbox((rows) => store.add(tx, rows), forInbox(message, world.settings), {});
   await tx.commit();
   for (const message of messages) noteCommit(world, message, 'inbox');
   deployment.wake(handlerOf((messages[0] as Message).type));
@@ -103,12 +103,7 @@ export async function receiveWebhook(world: World, deployment: Deployment, sendi
   const store = new MemoryInboxStore(world.inbox);
   async function receive(ending: Sending['ending']): Promise<void> {
     const tx = await store.begin({ idleMs: Infinity, lockMs: Infinity, statementMs: Infinity });
-    let added = false;
-    await addToInbox((rows) => store.add(tx, rows), forInbox(message, world.settings), {
-      added() {
-        added = true;
-      },
-    });
+    const { added } = await addToInbox((rows) => store.add(tx, rows), forInbox(message, world.settings), {});
     if (ending !== 'commits') await clock.sleep(clock.between(0, 3_000));
     if (ending === 'rolls back') return await tx.rollback();
     await tx.commit();

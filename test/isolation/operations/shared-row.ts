@@ -3,7 +3,7 @@
  * Most handlers here add to another key than the requests do, so only a lock that Relaybox adds can close a circle.
  */
 import { Rejected } from '../../../shared/core/errors.ts';
-import type { BoundInbox } from '../../../shared/lambda/transaction/bound-boxes.ts';
+import type { BoundInbox } from '../../../shared/lambda/transaction/tools.ts';
 import type { NewInboxMessage } from '../../../shared/message/inbox-message.ts';
 import { engine } from '../../support/engine/engine.ts';
 import type { TestTx } from '../../support/engine/test-engine.ts';

@@ -8,7 +8,7 @@ import { transactionalFor } from '../../../../shared/lambda/functions/transactio
 import { withTransactionFor } from '../../../../shared/lambda/functions/with-transaction.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
-import type { BoundInbox } from '../../../../shared/lambda/transaction/bound-boxes.ts';
+import type { BoundInbox } from '../../../../shared/lambda/transaction/tools.ts';
 import { replaceWaker } from '../../../../shared/publish/wake.ts';
 import { sqsEvent, testMessage } from '../../../../shared/testing/events.ts';
 import { testTools } from '../../../../shared/testing/tools.ts';

@@ -6,7 +6,7 @@ it('counts a message that is stored as Failed, so that the alarm on new failures
   const counted: string[] = [];
   const report = new AddReport({ ...silent, count: (metric) => void counted.push(metric) });
   const row = { consumer: '', source: 'shop', externalMessageId: '1', messageType: 'job' };
-  report.added({ ...row, failedReason: null });
-  report.added({ ...row, failedReason: 'The hop count is 65' });
+  report.addedToInbox({ ...row, failedReason: null });
+  report.addedToInbox({ ...row, failedReason: 'The hop count is 65' });
   expect(counted).toEqual(['Ingested', 'Failed', 'HopLimit']);
 });

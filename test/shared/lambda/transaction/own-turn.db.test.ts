@@ -3,7 +3,7 @@ import type { StandardSchemaV1 } from '@standard-schema/spec';
 import * as v from 'valibot';
 import { describe, expect, it } from 'vitest';
 import { withTransactionFor } from '../../../../shared/lambda/functions/with-transaction.ts';
-import type { BoundBoxes } from '../../../../shared/lambda/transaction/bound-boxes.ts';
+import type { BoundBoxes } from '../../../../shared/lambda/transaction/tools.ts';
 import type { Catalogue } from '../../../../shared/message/catalogue.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
 import { receivingFunctions } from '../../../support/engine/receiving.ts';

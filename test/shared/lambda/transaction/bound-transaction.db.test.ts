@@ -5,7 +5,7 @@ import { sqsConsumerFor } from '../../../../shared/lambda/functions/sqs-consumer
 import { transactionalFor } from '../../../../shared/lambda/functions/transactional.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings, type Settings } from '../../../../shared/lambda/settings/environment.ts';
-import type { BoundOutbox } from '../../../../shared/lambda/transaction/bound-outbox.ts';
+import type { BoundOutbox } from '../../../../shared/lambda/transaction/tools.ts';
 import type { NewMessage } from '../../../../shared/message/message.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';

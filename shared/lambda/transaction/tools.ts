@@ -1,0 +1,45 @@
+/** What the application's code gets from a transaction that Relaybox manages. */
+import type { Add } from '../../message/add.ts';
+import type { Catalogue, NewMessageOf } from '../../message/catalogue.ts';
+import type { InboxMessageId, NewInboxMessageOf } from '../../message/inbox-message.ts';
+import type { CancelResult } from '../../message/message.ts';
+
+/** The outbox of a transaction that Relaybox manages. */
+export interface BoundOutbox<Messages extends Catalogue = Catalogue> {
+  readonly add: Add<[], NewMessageOf<Messages>>;
+  /**
+   * Removes a message that is still waiting for its `sendAt` or `delaySeconds`. If this returns `cancelled` and the
+   * transaction commits, the message is never published, and its id can be added again. If two transactions cancel one
+   * id, the second waits for the first to end.
+   */
+  cancel(id: string): Promise<CancelResult>;
+}
+
+/** The inbox of a transaction that Relaybox manages. */
+export interface BoundInbox<Messages extends Catalogue = Catalogue> {
+  readonly add: Add<[], NewInboxMessageOf<Messages>>;
+  /**
+   * Removes a job that is still waiting for its `sendAt` or `delaySeconds`. If this returns `cancelled` and the
+   * transaction commits, no handler ever gets the job, and its id can be added again.
+   *
+   * With `messageType` and `jobKey`, it removes the job that no worker has claimed, even a due one. To move a job, only
+   * add its `jobKey` again.
+   *
+   * A job that has run is `too-late`, also while it waits for a retry or after `NotYet`, and so is a discarded one. It
+   * may already have made its call. So let its handler finish, and check your own table before it polls again or adds
+   * the next job.
+   */
+  cancel(message: InboxMessageId<Messages>): Promise<CancelResult>;
+}
+
+/** Both boxes, bound to one transaction. */
+export interface BoundBoxes<Messages extends Catalogue = Catalogue> {
+  readonly outbox: BoundOutbox<Messages>;
+  readonly inbox: BoundInbox<Messages>;
+}
+
+/** `Tools`, for any type of transaction. */
+export interface TransactionTools<Tx, Messages extends Catalogue = Catalogue> extends BoundBoxes<Messages> {
+  /** The transaction, in the driver's own form. It begins at its first use. */
+  readonly tx: Tx;
+}
