@@ -31,8 +31,8 @@ export function whyFailed(facts: Facts, options: Options): AttemptFailure {
   if (thrown?.cause === 'no connection') return thrown;
   if (endedInside !== undefined)
     return { cause: 'partly committed', reason: `The message will not be retried: ${endedInside}` };
-  // The handler's own `Rejected` has the reason that it wants an operator to read.
-  if (refusal) return thrown?.cause === 'rejected' ? thrown : { ...refusal, cause: 'rejected' };
+  // With `Rejected`, the handler says that its work has failed, so `onFailed` must run.
+  if (refusal) return thrown?.cause === 'rejected' ? thrown : { ...refusal, cause: 'refused' };
   if (outage !== undefined)
     return { cause: thrown?.cause === 'not started' ? 'not started' : 'database down', reason: outage };
   if (facts.askedToStop || !thrown)

@@ -63,15 +63,23 @@ export class Settler {
   }
 
   async #flush(): Promise<void> {
-    const { store } = this.#options;
+    const { store, onFailedKey } = this.#options;
     const outcomes = this.#queue.splice(0);
     const failures = outcomes.filter((outcome) => outcome.reason !== undefined);
     const releases = outcomes.filter((outcome) => outcome.reason === undefined);
-    await this.#write(failures, () => store.markFailed(failures, this.#options));
+    // The policy carries this, so that your own store need not know of refusals.
+    for (const [withoutOnFailed, some] of Map.groupBy(failures, (failure) => failure.withoutOnFailed)) {
+      const policy = withoutOnFailed ? { onFailedKey } : this.#options;
+      await this.#write(some, () => store.markFailed(some, policy), policy);
+    }
     await this.#write(releases, () => store.release(releases.map(({ message }) => message)));
   }
 
-  async #write(outcomes: readonly Outcome[], write: () => Promise<InboxSettleResult>): Promise<void> {
+  async #write(
+    outcomes: readonly Outcome[],
+    write: () => Promise<InboxSettleResult>,
+    policy: FailurePolicy = this.#options,
+  ): Promise<void> {
     if (outcomes.length === 0) return;
     const { tally, telemetry, onNextTypes } = this.#options;
     try {
@@ -79,7 +87,7 @@ export class Settler {
       for (const outcome of outcomes) {
         if (lost.includes(outcome.message.rowId)) tally.lost(outcome.message, outcome.reason);
         else if (outcome.reason === undefined) tally.add('released', outcome.message);
-        else tally.failure(outcome, this.#options);
+        else tally.failure(outcome, policy);
       }
       onNextTypes(nextTypes);
     } catch (error) {

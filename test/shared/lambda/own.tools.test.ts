@@ -108,6 +108,17 @@ test("a failed attempt's writes are undone, and those of onFailed commit", async
   expect(await effects()).toEqual(['ended']);
 });
 
+test('a refused result runs no onFailed', async () => {
+  const { store, effects } = await memoryInbox();
+  await createIngest({ store, source: 'orders' })(sqsEvent({ messageType, payload: {} }));
+  const handler = inboxHandler({ store, messageType, onFailed: (_, { tx }) => tx.write('ended') }, () => ({
+    ok: false,
+  }));
+  expect(await handler({})).toMatchObject({ failed: 1 });
+  await handler({});
+  expect(await effects()).toEqual([]);
+});
+
 test('a handler adds a job in its transaction, if the store has add', async () => {
   const { store, effects } = await memoryInbox();
   const [job, event] = [

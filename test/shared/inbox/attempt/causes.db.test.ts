@@ -12,6 +12,7 @@ import {
   Rejected,
   Throttled,
   Unavailable,
+  WrongReturn,
 } from '../../../../shared/core/errors.ts';
 import { CAUSES } from '../../../../shared/inbox/attempt/causes.ts';
 import { hang, stopClock } from '../../../support/clock.ts';
@@ -182,6 +183,13 @@ const cases = {
   },
   rejected: {
     arrange: () => ({ bad: throwing(new Rejected('no such order')) }),
+    kind: 'rejected',
+    alone: ['Failed'],
+    inBatch: ['Failed', 'handled', 'the batch was halved'],
+    cut: false,
+  },
+  refused: {
+    arrange: () => ({ bad: throwing(new WrongReturn('The handler returned an error')) }),
     kind: 'rejected',
     alone: ['Failed'],
     inBatch: ['Failed', 'handled', 'the batch was halved'],
