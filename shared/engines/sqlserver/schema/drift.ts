@@ -5,6 +5,7 @@ import type { Database } from '../driver/database.ts';
 import { literal, type Names } from '../names.ts';
 import { lacksKey } from './check.ts';
 import { legacyIdentity } from './legacy-identity.ts';
+import { routineDrift } from './routine-drift.ts';
 
 const NAME = String.raw`(?:\[(?:[^\]]|\]\])+\]\.?)+`;
 const GUARD = new RegExp(
@@ -12,8 +13,6 @@ const GUARD = new RegExp(
   'gm',
 );
 const INDEX = new RegExp(String.raw`^ ON (${NAME}) \((.*?)\).*?(?:WHERE (.*?))?\s+WITH \(`, 's');
-const PROCEDURE = new RegExp(`CREATE OR ALTER PROCEDURE (${NAME})`);
-const SEEK_HINT = 'FORCESEEK';
 const KEY = /^ *(?:(\[\w+\]) .*)?PRIMARY KEY \w+(?: \((.*?)\))?( WITH \(.*?\))?/m;
 
 /** A drift, and the condition in T-SQL under which it is there. */
@@ -49,42 +48,7 @@ export function expectations(steps: readonly Step[]): Expectation[] {
       ),
     );
   // An upgrade repeats what the first version creates.
-  const once = all.filter(({ what }, place) => all.findIndex((other) => other.what === what) === place);
-  return [...once, ...procedures(steps)];
-}
-
-/** The last step that defines a procedure repairs it. Such a step is one string, with its quotes doubled. */
-function procedures(steps: readonly Step[]): Expectation[] {
-  const latest = new Map(steps.map(({ text }) => [PROCEDURE.exec(text)?.[1]?.replaceAll("''", "'"), text]));
-  return [...latest].flatMap(([name, text]) =>
-    name === undefined ? [] : [lostProcedure(name, text), ...unwantedHints(name, text)],
-  );
-}
-
-function lostProcedure(name: string, step: string): Expectation {
-  return {
-    when: `OBJECT_ID(${literal(name)}) IS NULL`,
-    object: name,
-    what: `The procedure ${name} is missing`,
-    repair: [step],
-  };
-}
-
-/**
- * A procedure keeps the hints that it was installed with. A login without VIEW DEFINITION reads NULL, and finds no drift.
- * Hints are never put back, or a migration without the flag would break a server that finds no plan with them.
- */
-function unwantedHints(name: string, step: string): Expectation[] {
-  if (step.includes(SEEK_HINT)) return [];
-  return [
-    {
-      when: `OBJECT_DEFINITION(OBJECT_ID(${literal(name)})) LIKE N'%${SEEK_HINT}%'`,
-      what: `The procedure ${name} was installed with plan hints, but planHints is "off"`,
-      repair: [step],
-      severity: 'warning',
-      todo: 'Run "relaybox migrate --plan-hints off".',
-    },
-  ];
+  return all.filter(({ what }, place) => all.findIndex((other) => other.what === what) === place);
 }
 
 function lostKey(table: string, body: string): Expectation[] {
@@ -140,5 +104,6 @@ export async function schemaDrift(
   });
   const { rows } = await database.query(tests.join('\nUNION ALL '));
   const found = all.filter((_, place) => rows.some((row) => row['place'] === place));
-  return found.map((drift) => (drift.what.includes(names.traffic) ? ofTrafficTable(drift) : drift));
+  const ofTables = found.map((drift) => (drift.what.includes(names.traffic) ? ofTrafficTable(drift) : drift));
+  return [...ofTables, ...(await routineDrift(database, names, steps))];
 }

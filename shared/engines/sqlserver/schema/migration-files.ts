@@ -14,6 +14,7 @@ export const migrationFiles = [
   '0012_traffic.sql',
   '0013_one_type.sql',
   '0014_job_keys.sql',
+  '0015_routine_files.sql',
 ] as const;
 
 /** The schema version that this build works with. */

@@ -1,6 +1,9 @@
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { migrateOrCheck } from '../../../../shared/engines/common/admin.ts';
+import { stepKey } from '../../../../shared/engines/common/migration/steps.ts';
 import { postgresAdmin } from '../../../../shared/engines/postgres/admin.ts';
+import { postgresNames } from '../../../../shared/engines/postgres/names.ts';
+import { migrationSteps } from '../../../../shared/engines/postgres/schema/migration-steps.ts';
 import { maintainFor } from '../../../../shared/lambda/functions/maintain.ts';
 import { closeConnections } from '../../../../shared/lambda/runtime/connections.ts';
 import { readSettings } from '../../../../shared/lambda/settings/environment.ts';
@@ -68,7 +71,9 @@ test.each([
 test('an upgrade repairs nothing, and gives a login that you manage its new rights', async () => {
   const { admin, expectRecording } = await deployed(BEFORE_THE_MIGRATION);
   expect(await migrateOrCheck(admin, {})).toEqual({
-    applied: ['15 inbox times', '15 traffic', '16 routines', '16 producers', '17 routines'],
+    applied: migrationSteps(postgresNames())
+      .filter(({ version }) => version >= 15)
+      .map(stepKey),
     pending: [],
     missing: [],
     legacyIdentity: false,

@@ -1,9 +1,11 @@
 /** An upgrade that adds columns to the inbox of a service in use. */
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { migrateOrCheck } from '../../../../../shared/engines/common/admin.ts';
+import { stepKey } from '../../../../../shared/engines/common/migration/steps.ts';
 import { postgresAdmin } from '../../../../../shared/engines/postgres/admin.ts';
 import { postgresNames } from '../../../../../shared/engines/postgres/names.ts';
 import { tablesAreInUse } from '../../../../../shared/engines/postgres/schema/in-use.ts';
+import { migrationSteps } from '../../../../../shared/engines/postgres/schema/migration-steps.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
 
 async function beforeTheUpgrade(change = '') {
@@ -27,13 +29,11 @@ describe('with 60 million rows', () => {
   test('steps that read no row pass, unless the caller has given a limit', async () => {
     const { admin } = await beforeTheUpgrade(LARGE);
     await expect(admin.migrate({ maxRows: 50_000_000 })).rejects.toThrow(ADVICE);
-    expect((await admin.migrate({})).applied).toEqual([
-      '15 inbox times',
-      '15 traffic',
-      '16 routines',
-      '16 producers',
-      '17 routines',
-    ]);
+    expect((await admin.migrate({})).applied).toEqual(
+      migrationSteps(postgresNames())
+        .filter(({ version }) => version >= 15)
+        .map(stepKey),
+    );
   });
 
   test('a later step that reads rows is refused before the first step', async () => {

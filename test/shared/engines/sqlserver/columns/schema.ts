@@ -1,3 +1,4 @@
+import { routineSteps } from '../../../../../shared/engines/common/migration/routine-files.ts';
 import type { Names } from '../../../../../shared/engines/sqlserver/names.ts';
 import { migrationSql } from '../../../../../shared/engines/sqlserver/schema/migration-sql.ts';
 import { migrationSteps } from '../../../../../shared/engines/sqlserver/schema/migration-steps.ts';
@@ -19,13 +20,10 @@ export function migratedTables(names: Names): Tables {
   return tables;
 }
 
-/** The last version of each procedure. The earlier ones are released, and lack later columns. */
+/** The statement that creates each procedure. */
 export function procedures(names: Names): { by: string; text: string }[] {
-  const latest = new Map<string, string>();
-  for (const step of migrationSteps(names)) {
-    const text = /^EXEC \(N'(.*)'\);$/s.exec(step.text)?.[1]?.replaceAll("''", "'") ?? '';
-    const name = /PROCEDURE .*?\[(relaybox_\w+)\]/.exec(text)?.[1];
-    if (name) latest.set(name, text);
-  }
-  return [...latest].map(([by, text]) => ({ by, text }));
+  return routineSteps(migrationSteps(names)).map(({ name, text }) => ({
+    by: name,
+    text: /^EXEC \(N'(.*)'\);$/s.exec(text)?.[1]?.replaceAll("''", "'") ?? '',
+  }));
 }

@@ -5,38 +5,14 @@ import { migrationSteps } from '../../../../../shared/engines/sqlserver/schema/m
 
 const steps = migrationSteps(sqlServerNames({ outboxTable: "o'b x" }));
 const all = expectations(steps);
-const PROCEDURES = 4;
 const about = (text: string) => all.find(({ what }) => what.includes(text));
 
 test('everything that the migrations create under a guard is expected, with a complete test and repair', () => {
   const guards = steps
     .filter(({ version }) => version !== 2)
     .flatMap(({ text }) => text.match(/^IF .* IS NULL(?:\s+AND .*)?/gm) ?? []);
-  expect(all.filter(({ what }) => what.endsWith('is missing'))).toHaveLength(
-    new Set(guards).size + PROCEDURES,
-  );
+  expect(all.filter(({ what }) => what.endsWith('is missing'))).toHaveLength(new Set(guards).size);
   expect(JSON.stringify(all)).not.toMatch(/undefined|OBJECT_ID\(N''\)/);
-});
-
-test('a dropped procedure is made again by its own step', () => {
-  expect(about('[relaybox_cancel] is missing')).toMatchObject({
-    when: "OBJECT_ID(N'[dbo].[relaybox_cancel]') IS NULL",
-    repair: [steps.findLast(({ name }) => name === 'cancel')?.text],
-  });
-});
-
-const aboutHints = (planHints: 'off' | 'index' | 'strict') =>
-  expectations(migrationSteps(sqlServerNames({ planHints }))).filter(({ when }) =>
-    when.includes('FORCESEEK'),
-  );
-
-test('planHints off replaces each procedure that was installed with hints', () => {
-  const hinted = aboutHints('off').map(({ repair }) => /FORCESEEK|LOOP JOIN/.test(String(repair)));
-  expect(hinted).toEqual(Array(PROCEDURES).fill(false));
-});
-
-test.each(['index', 'strict'] as const)('planHints %s leaves a procedure without hints as it is', (level) => {
-  expect(aboutHints(level)).toEqual([]);
 });
 
 test('a lost key is made again with its columns and options', () => {
