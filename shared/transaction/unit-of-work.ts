@@ -1,6 +1,7 @@
 import type { Deadline } from '../core/deadline.ts';
 import { TransactionError } from '../core/errors.ts';
 import { clampMs, untilDeadline } from '../core/time-limit.ts';
+import type { Nesting } from './nesting.ts';
 import { TransactionScope } from './scope.ts';
 import type { Transaction, TransactionLimits } from './transaction.ts';
 import { limitsOf } from './transaction.ts';
@@ -34,6 +35,28 @@ export class UnitOfWork<Tx> {
       throw incomplete;
     }
     await untilDeadline(this.deadline, async () => (await this.#transaction)?.commit());
+  }
+
+  /**
+   * Ends work that has returned a failure. It never commits, because a server does not know of every write, such as
+   * one to a foreign table.
+   * @param refusal is thrown unless the work is known to have written nothing
+   */
+  async endUnwritten(refusal: Error, writes: Pick<Nesting, 'mayHaveWritten'>): Promise<void> {
+    if (this.#transaction) this.scope.assertOpen();
+    const incomplete = await this.scope.seal(false);
+    clearTimeout(this.#timer);
+    if (incomplete) {
+      this.#destroy();
+      throw this.#transaction ? refusal : incomplete;
+    }
+    const transaction = await this.#transaction?.catch(() => undefined);
+    const wrote = await untilDeadline(this.deadline, async () => {
+      const sentWrite = transaction !== undefined && (await writes.mayHaveWritten(transaction.executor));
+      await transaction?.rollback();
+      return sentWrite;
+    });
+    if (wrote || this.scope.hasUnflushed) throw refusal;
   }
 
   /**

@@ -14,6 +14,7 @@ import { stopClock } from '../support/clock.ts';
 import { engine } from '../support/engine/engine.ts';
 import { lambdaEngine } from '../support/engine/lambda.ts';
 import { inboxRow } from '../support/inbox-rows.ts';
+import { justAfter } from '../support/just-after.ts';
 
 const db = await engine.createDatabase();
 const settings = readSettings({ RELAYBOX_DATABASE_URL: db.url });
@@ -122,10 +123,62 @@ describe.each(Object.entries({ ...producers, ...handlers, ...others }))('in %s',
     expect([await run(writing(work)), await stored()]).toEqual(['committed', [1, 1]]);
   });
 
+  test('a business code is no status', async () => {
+    expect([await run(writing(() => ({ statusCode: 1000 }))), await stored()]).toEqual(['committed', [1, 0]]);
+  });
+
   test('an add after the commit is rejected', async () => {
     const kept = [];
     await run(writing(({ outbox }) => kept.push(outbox)));
     await expect(kept[0].add(message)).rejects.toThrow('The transaction has ended');
+  });
+});
+
+const read = ({ tx }) => tx.query('SELECT 1 AS one', []);
+const writeLate = ({ tx }) => db.effects.write(tx, 'late');
+const addLate = ({ outbox }) => outbox.add(message);
+
+const forgotten = {
+  writes: writeLate,
+  'adds a message': addLate,
+  'looks, and then writes': (tools) => read(tools).then(() => writeLate(tools)),
+  'looks twice at once, and writes after the first': (tools) =>
+    Promise.all([read(tools).then(() => writeLate(tools)), read(tools)]),
+  'writes in a nested transaction': (tools) => nested(tools.tx, 'COMMIT', () => writeLate(tools)),
+};
+
+describe.each(Object.entries({ ...producers, ...handlers, ...others }))('just after %s', (name, run) => {
+  test.each(Object.entries(forgotten))('a forgotten function that %s commits nothing', async (_, use) => {
+    const outcome = await run(writing((tools) => void justAfter(() => use(tools)).catch(ignore)));
+    expect(outcome).toMatch(
+      name in others ? /^not committed/ : /^(?:waiting|TransactionError): .*just after/,
+    );
+    expect(await stored()).toEqual([0, 0]);
+  });
+
+  test('a read is run, and the work commits', async () => {
+    let answer: Promise<unknown>;
+    const work = (tools) => {
+      answer = justAfter(() => read(tools));
+    };
+    expect([await run(writing(work)), await stored()]).toEqual(['committed', [1, 0]]);
+    expect(await answer).toMatchObject({ rows: [{ one: 1 }] });
+  });
+
+  test.each([
+    ['alone', ignore],
+    ['while a late read runs', read],
+  ])('the uses of a timer are refused %s, and the work commits', async (_, gauge) => {
+    const refusals = Promise.withResolvers<unknown[]>();
+    const work = (tools) => {
+      const useAll = () => Promise.all([writeLate, addLate, read].map((use) => use(tools).catch(String)));
+      void justAfter(() => gauge(tools));
+      setImmediate(() => refusals.resolve(useAll()));
+    };
+    expect([await run(writing(work)), await stored()]).toEqual(['committed', [1, 0]]);
+    expect(await refusals.promise).toEqual(
+      Array(3).fill(expect.stringContaining('The transaction has ended')),
+    );
   });
 });
 
@@ -183,9 +236,31 @@ describe('a handler that returns after its signal has aborted', () => {
   });
 });
 
+describe.each(Object.entries(producers))('a failure that is returned to %s', (_, run) => {
+  const failing = (work) => (tools) => work(tools).then(() => [{ id: 1 }, new Error('No user 2')]);
+
+  test('is not refused after a read', async () => {
+    expect([await run(failing(read)), await db.openTransactions()]).toEqual(['committed', 0]);
+  });
+
+  test.each([
+    ['a write', writeLate],
+    ['an add', addLate],
+    [
+      'a read and a forgotten write',
+      (tools) => read(tools).then(() => void justAfter(() => writeLate(tools)).catch(ignore)),
+    ],
+  ])('is refused after %s', async (_, work) => {
+    expect([await run(failing(work)), await stored()]).toEqual([
+      expect.stringMatching(/^WrongReturn/),
+      [0, 0],
+    ]);
+  });
+});
+
 describe('withTransaction', () => {
   test.each([{ statusCode: 500 }, [new Response('', { status: 502 })], { batchItemFailures: [{}] }])(
-    'rolls back and throws for %j, but returns it if the transaction was not used',
+    'rolls back and throws for %j, but returns it if the transaction has only read',
     async (result) => {
       await expect(
         withTransaction(
@@ -194,6 +269,7 @@ describe('withTransaction', () => {
         ),
       ).rejects.toMatchObject({ name: 'WrongReturn' });
       expect([await withTransaction(() => result, { settings }), await stored()]).toEqual([result, [0, 0]]);
+      expect(await withTransaction((tools) => read(tools).then(() => result), { settings })).toBe(result);
     },
   );
 

@@ -13,6 +13,7 @@ import { sqsClient } from '../../../shared/publish/sqs.ts';
 import { memoryInbox, memoryOutbox, type OutboxRow } from '../../../shared/store-suite/index.ts';
 import { sqsEvent } from '../../../shared/testing/index.ts';
 import { extract } from '../../support/guides.ts';
+import { justAfter } from '../../support/just-after.ts';
 import { useLocalCredentials } from '../../support/topics.ts';
 import { until } from '../../support/until.ts';
 
@@ -134,6 +135,16 @@ test('a handler adds a job in its transaction, if the store has add', async () =
   await inboxHandler({ store, messageType: 'job' }, ({ id }, { tx }) => tx.write(id))({});
   expect(errors).toEqual([expect.any(ConfigurationError)]);
   expect(await effects()).toEqual(['job-1']);
+});
+
+test('an add that arrives just after the return commits nothing', async () => {
+  const { store, effects } = await memoryInbox();
+  const job = { source: 'me', id: 'job-1', messageType: 'job', payload: 1 };
+  const { batchItemFailures } = await sqsConsumer({ store }, (_, { tx, inbox }) => {
+    tx.write('undone');
+    justAfter(() => inbox.add(job)).catch(() => undefined);
+  })(sqsEvent({ messageType, payload: {} }));
+  expect([batchItemFailures.length, await effects()]).toEqual([1, []]);
 });
 
 test('a delay and a cancel are refused, because the store would run the job at once', async () => {

@@ -72,13 +72,16 @@ export class Forks implements WriteBuffer {
   async flush(): Promise<void> {
     // A copy, because a subscriber may make a new fork at each flush.
     for (const [manager, state] of [...this.#inUse]) {
-      if (state.ended || isRolledBack(state)) continue;
-      // The application has caught the error of these very changes, and has gone on without them.
-      if (state.failedWith && isDeepStrictEqual(state.failedWith, contentOf(manager))) continue;
+      if (!needsFlush(state)) continue;
       if (state.holdsUndone && !isFlushed(manager)) throw new TransactionError(MIXED_CHANGES);
       this.#forgetDeleted(manager);
       await manager.flush();
     }
+  }
+
+  hasChanges(): boolean {
+    const managers = [...this.#inUse.values()].filter(needsFlush).map(({ manager }) => manager);
+    return managers.some((manager) => !isFlushed(manager) || hasChangedCollection(manager));
   }
 
   noteSavepoint(savepoint: object): void {
@@ -172,6 +175,12 @@ export class Forks implements WriteBuffer {
   }
 }
 
+function needsFlush(state: State): boolean {
+  if (state.ended || isRolledBack(state)) return false;
+  // The application has caught the error of these very changes, and has gone on without them.
+  return !(state.failedWith && isDeepStrictEqual(state.failedWith, contentOf(state.manager)));
+}
+
 function lineOf(state: State): State[] {
   return state.parent ? [state, ...lineOf(state.parent)] : [state];
 }
@@ -214,6 +223,15 @@ function isFlushed(manager: Flushable): boolean {
     if (!stored) return !Object(entity).__helper?.__initialized;
     return comparator.matching(entity.constructor, stored, comparator.prepareEntity(entity));
   });
+}
+
+/** A collection is no part of its entity's data, so `isFlushed` does not see its changes. */
+function hasChangedCollection(manager: Flushable): boolean {
+  for (const entity of manager.getUnitOfWork(false).getIdentityMap()) {
+    const relations: readonly { name: string }[] = Object(entity).__meta.relations;
+    if (relations.some(({ name }) => Reflect.get(entity, name)?.isDirty?.() === true)) return true;
+  }
+  return false;
 }
 
 function contentOf(manager: Flushable): unknown {

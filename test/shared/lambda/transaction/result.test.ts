@@ -46,6 +46,7 @@ revoke();
 
 test.each<[string, () => unknown]>([
   ['a business code', () => ({ statusCode: '1000' })],
+  ['a business code that is a number', () => [{ statusCode: 600 }, { statusCode: 1000 }]],
   ['false', () => false],
   ['a redirect', () => Response.redirect('https://example.com/')],
   ["a client's result without an error", () => ({ data: { id: 'a' }, error: null })],

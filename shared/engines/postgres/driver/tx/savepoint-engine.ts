@@ -1,4 +1,5 @@
 import pg from 'pg';
+import type { SqlExecutor } from '../../../../core/executor.ts';
 import type { NestingEngine } from '../../../../transaction/nesting.ts';
 import { sqlState } from '../connection-errors.ts';
 import { type Ask, LocalSettings } from './local-settings.ts';
@@ -7,6 +8,9 @@ import { type Ask, LocalSettings } from './local-settings.ts';
 const LOCKS = `SELECT pg_catalog.count(*) FROM pg_catalog.pg_locks
 WHERE pid OPERATOR(pg_catalog.=) pg_catalog.pg_backend_pid()
   AND locktype OPERATOR(pg_catalog.=) ANY ('{transactionid,advisory}'::pg_catalog.text[])`;
+
+/** A transaction gets its id at its first write or row lock, and keeps it after a rollback to a savepoint. */
+const WRITTEN = 'SELECT WHERE pg_catalog.pg_current_xact_id_if_assigned() IS NOT NULL';
 
 /** The transaction is aborted, or read-only. */
 const STATES_OF_TRANSACTION = ['25P02', '25006'];
@@ -41,6 +45,11 @@ export class SavepointEngine implements NestingEngine {
   async watchWrites(): Promise<() => Promise<boolean>> {
     const [before] = await this.ask(`SAVEPOINT relaybox_read; ${LOCKS}`);
     return async () => (await this.ask(`${LOCKS}; RELEASE relaybox_read`))[0] !== before;
+  }
+
+  async hasWritten(executor: SqlExecutor): Promise<boolean> {
+    const { rows } = await executor.query(WRITTEN, []);
+    return rows.length > 0;
   }
 
   /** An error aborts everything since the innermost savepoint. */

@@ -10,7 +10,7 @@ const CONTROL =
 const SAVEPOINT = /\b(save|rollback)\s+tran(?:saction)?\s+(?:\[((?:[^\]]|\]\]){1,128})\]|([\w@#$]+))/gi;
 /** A function cannot write on SQL Server, so a SELECT without these words changes and keeps nothing. */
 const WRITES =
-  /\b(?:into|insert|update|delete|merge|exec(?:ute)?|create|alter|drop|truncate|set|save|\w*lock|serializable)\b/i;
+  /\b(?:into|insert|update|delete|merge|exec(?:ute)?|create|alter|drop|truncate|set|save|(?:hold|pag|row|tab|upd|x)lockx?|serializable)\b/i;
 /** Ways to give the session a tenant or another user. */
 const SETS = /\b(?:sp_set_session_context|set\s+context_info|exec(?:ute)?\s+as|setuser|sp_setapprole)\b/i;
 

@@ -11,6 +11,7 @@ import {
   withTransaction,
 } from '../../../../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../../../../shared/testing/index.ts';
+import { justAfter } from '../../../../support/just-after.ts';
 
 const box = await testRelaybox({
   url: inject('postgresUrl'),
@@ -67,6 +68,11 @@ describe.each(
     });
     expect(await names()).toEqual(['a', 'b', 'renamed']);
     expect(await box.added()).toHaveLength(1);
+  });
+
+  test('a forgotten function that looks, and then creates an entity, commits it', async () => {
+    await run((em) => void justAfter(() => em.findOne(Shop, 'a').then(() => create(em, 'a'))).catch(ignore));
+    expect(await names()).toEqual(['a', 'old']);
   });
 
   test('a flush that fails commits nothing', async () => {

@@ -262,7 +262,7 @@ test('withTransaction still sees a forgotten new sql.Request(tx) right after an 
     await new sql.Request(tx).query('INSERT written');
     new sql.Request(tx).query('INSERT later').catch(ignore);
   };
-  await expect(sqlServerEntries.withTransaction(work, settings)).rejects.toThrow('still running');
+  await expect(sqlServerEntries.withTransaction(work, settings)).rejects.toThrow('just after your code');
   expect(sent()).toBe('written');
 });
 
