@@ -43,6 +43,7 @@ function standsFor(thrown: unknown, first: Error): boolean {
   }
 }
 
-function ending(text: string, end: string): string {
+/** Appends to a reason or a stack, and cuts that where the end would not fit. */
+export function ending(text: string, end: string): string {
   return storable(text, MAX_CHARACTERS - characters(end)) + end;
 }

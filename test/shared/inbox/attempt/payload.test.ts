@@ -134,6 +134,12 @@ describe('without a schema', () => {
     expect(JSON.stringify(payload)).toBe(text);
   });
 
+  test('a serialiser that calls toJSON by itself gets the digits as text', async () => {
+    const payload = Object(await read(`{"id":${digits},"ids":[1,-${digits}]}`, {}));
+    expect(payload.toJSON().id).toBe(digits);
+    expect(payload.ids.toJSON()).toEqual([1, `-${digits}`]);
+  });
+
   test('a number that keeps its digits stays a number', async () => {
     const text = '[1500000000000000000,1234567890123456800,1000000000000000000000,5.97e24]';
     expect(await read(text, {})).toEqual(JSON.parse(text));
