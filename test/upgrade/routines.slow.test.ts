@@ -61,10 +61,12 @@ test("after a rollback, the last release's migration and doctor leave today's ro
   const before = await routineTexts(pool);
 
   const report = await old.postgres.migrate(pool, old.postgres.postgresNames(), { onNewerSchema: vi.fn() });
-  const { findings } = JSON.parse(await old.cli('doctor', '--json'));
+  // It exits with 1, because no relay has run.
+  const { findings } = JSON.parse(await old.cli('doctor', '--json').catch(({ stdout }) => stdout));
 
   expect(report.applied).toEqual([]);
-  expect(findings).toContainEqual(expect.objectContaining({ check: 'table', severity: 'ok' }));
+  const ofSchema = findings.filter(({ check }) => ['schema', 'table', 'index'].includes(check));
+  expect(ofSchema.map(({ severity }) => severity)).toEqual(['ok', 'ok', 'ok']);
   expect(await routineTexts(pool)).toEqual(before);
   await callRoutines(old, pool);
 });
