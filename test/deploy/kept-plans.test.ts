@@ -2,11 +2,13 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import {
   closeConnections,
+  createIngest,
   createRelay,
   inboxHandler,
   withTransaction,
 } from '../../shared/lambda/postgres/index.ts';
 import { readSettings } from '../../shared/lambda/settings/environment.ts';
+import { sqsEvent } from '../../shared/testing/events.ts';
 import { nullPublisher } from '../bench/contenders/relay.ts';
 import { createMigratedDatabase } from '../support/migrated.ts';
 import { tcpProxy } from '../support/tcp-proxy.ts';
@@ -14,7 +16,7 @@ import { hasPgBouncer, type PlainPooler, startPlainPgBouncer } from './pgbouncer
 
 const WAKE = { Records: [{ eventSource: 'aws:sqs', messageId: '1', body: '{}' }] };
 
-/** A producer, a handler and a relay behind PgBouncers in a row. Each number is a `max_prepared_statements`, the server's neighbour first. */
+/** A producer, ingest, a handler and a relay behind PgBouncers in a row. Each number is a `max_prepared_statements`, the server's neighbour first. */
 async function setUp(...rooms: number[]) {
   const db = await createMigratedDatabase();
   onTestFinished(() => db.drop());
@@ -36,7 +38,11 @@ async function setUp(...rooms: number[]) {
   });
   onTestFinished(() => closeConnections().finally(() => proxy.close()));
 
-  const settings = readSettings({ RELAYBOX_DATABASE_URL: `${proxy.url}?pgbouncer=true` });
+  const settings = readSettings({
+    RELAYBOX_DATABASE_URL: `${proxy.url}?pgbouncer=true`,
+    RELAYBOX_INBOX_SOURCE: 'shop',
+  });
+  const ingest = createIngest({ settings });
   let sent = 0;
   const send: typeof nullPublisher.send = (entries, ...rest) => {
     sent += entries.length;
@@ -48,7 +54,7 @@ async function setUp(...rooms: number[]) {
   });
   let added = 0;
 
-  /** Carries ten messages through each box, and checks them. Returns how many requests had a name. */
+  /** Carries ten messages through each box and through ingest, and checks them. Returns how many requests had a name. */
   async function traffic(): Promise<number> {
     named = 0;
     for (let n = 0; n < 10; n++) {
@@ -59,13 +65,19 @@ async function setUp(...rooms: number[]) {
         },
         { settings },
       );
+      await ingest(sqsEvent({ messageType: 't', payload: {}, partitionKey: 'k' }));
       await Promise.all([handler(WAKE), relay(WAKE)]);
     }
     const { rows } = await db.pool.query(`
       SELECT count(*)::int AS effects, count(DISTINCT id)::int AS messages,
         (SELECT sum(retry_count + lost_leases) FROM inbox_messages)::int + (SELECT sum(retry_count) FROM outbox_messages)::int AS retries
       FROM effects`);
-    expect({ ...rows[0], sent }).toEqual({ effects: added, messages: added, sent: added, retries: 0 });
+    expect({ ...rows[0], sent }).toEqual({
+      effects: 2 * added,
+      messages: 2 * added,
+      sent: added,
+      retries: 0,
+    });
     return named;
   }
   return { db, poolers, traffic };

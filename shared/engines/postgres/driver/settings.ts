@@ -11,7 +11,7 @@ export function setLocal(settings: Settings): string[] {
 }
 
 /** The same in one statement, which is cheaper, but pins an RDS Proxy. Values are expressions, and null is the default. */
-function setConfig(settings: Settings): Companion[] {
+export function setConfig(settings: Settings): Companion[] {
   const calls = Object.entries(settings).map(
     ([name, value]) => `pg_catalog.set_config('${name}', ${value}, true) IS NULL`,
   );

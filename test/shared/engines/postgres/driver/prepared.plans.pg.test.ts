@@ -1,4 +1,4 @@
-import { assert, expect, onTestFinished, test } from 'vitest';
+import { assert, describe, expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
 import { postgresInboxStore } from '../../../../../shared/engines/postgres/inbox/store.ts';
 import { postgresOutboxStore } from '../../../../../shared/engines/postgres/outbox/store.ts';
@@ -124,6 +124,34 @@ test.each(quietTimes)(
     expect(after.filter(([name, n]) => n - (before[name] ?? 0) > BURST / 2)).toEqual([]);
   },
 );
+
+describe.each(['itself', 'a wrapper'] as const)('given the pool %s', (given) => {
+  test.each(quietTimes)(
+    'ingest reads a few rows for each of its messages: tables $tables',
+    async ({ rows }) => {
+      const { add, analyse, database, inbox, reads } = await warmFunction();
+      const wrapper = { query: database.query.bind(database), begin: database.begin.bind(database) };
+      const store = given === 'itself' ? inbox : postgresInboxStore(wrapper);
+      /** The second row repeats the first under a new key, which must go again. */
+      function ingest(): Promise<unknown> {
+        const row = inboxRow({ partitionKey: crypto.randomUUID() });
+        return store.ingest([row, { ...row, partitionKey: crypto.randomUUID() }]);
+      }
+      if (rows) await add(rows);
+      if (rows !== undefined) await analyse();
+      for (let call = 0; call < 7; call++) await ingest();
+      await add(BURST);
+      const written = 2 * ((rows ?? 0) + BURST);
+      const before = await reads(written);
+
+      await ingest();
+
+      await add(1);
+      const after = Object.entries(await reads(written + 2));
+      expect(after.filter(([name, n]) => n - (before[name] ?? 0) > BURST / 3)).toEqual([]);
+    },
+  );
+});
 
 test('the largest batches of a few keys can be claimed', async () => {
   const { analyse, database, inbox } = await warmFunction();
