@@ -44,10 +44,11 @@ export function brokerSurcharge(broker: 'EventBridge' | 'SNS', rate: number): nu
   return MILLION * (publishing + (1 - publishes) * prices.sqsRequest.dollars);
 }
 
-/** At the construct's memory sizes. A producer is taken to have 512 MB, and computing is priced at that size. */
+/** The construct gives 512 MB to each function on a message's way. */
+const FUNCTION_GB = 0.5;
+
 function gbMsOf({ waitingMs, invocations }: Usage): number {
-  const waiting = Object.entries(waitingMs).map(([name, ms]) => ms * (name === 'ingest' ? 0.25 : 0.5));
-  return sum(waiting) + invocations * COMPUTING_MS * 0.5;
+  return (sum(Object.values(waitingMs)) + invocations * COMPUTING_MS) * FUNCTION_GB;
 }
 
 function part(name: string, each: string, dollarsEach: number): CostPart {

@@ -2,7 +2,7 @@
 const WHOLE_CORE_MB = 1_769;
 
 /** The construct's default memory for each function. */
-export const DEFAULT_MB = { producer: 512, relay: 512, ingest: 256, handler: 512 } as const;
+export const DEFAULT_MB = { producer: 512, relay: 512, ingest: 512, handler: 512 } as const;
 
 /** How many instances the construct gives a backlog by default. The relay wakes no further ones. */
 export const DEFAULT_INSTANCES = { relay: 1, ingest: 5, handler: 2 } as const;

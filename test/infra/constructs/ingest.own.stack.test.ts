@@ -67,7 +67,7 @@ describe('an inbox with a custom ingest function', () => {
     const [fn = functions[0] as lambda.Function] = functions;
     const resource = template.findResources('AWS::Lambda::Function')[idOf(fn)];
     const { Environment, MemorySize } = resource?.['Properties'] ?? {};
-    expect(MemorySize).toBe(256);
+    expect(MemorySize).toBe(512);
     expect(Environment.Variables).toMatchObject({
       // The inbox's props decide a message's identity, even if `environment` disagrees.
       RELAYBOX_INBOX_SOURCE: 'legacy',
