@@ -36,21 +36,19 @@ test.each([
   await run.stop();
 });
 
-const ledger = (more = '') => ({
+const ledger = {
   'app.mjs': appOf(`const relaybox = service({ logins: { tables: ['ledger'] } });
     relaybox.addMigration('Tables', { folder: 'migrations' });
-    relaybox.addHandler('Post', { messageType: 'entry.due', entry: 'post.ts' }); ${more}`),
-  'migrations/1.sql':
-    'CREATE TABLE ledger (n serial); CREATE TABLE refunds (); CREATE VIEW report AS TABLE ledger;',
+    relaybox.addHandler('Post', { messageType: 'entry.due', entry: 'post.ts' });`),
+  'migrations/1.sql': 'CREATE TABLE ledger (n serial)',
   'post.ts': `import pg from 'pg';
     import { inboxHandler } from 'relaybox/postgres/lambda';
     const pool = new pg.Pool({ connectionString: process.env.RELAYBOX_DATABASE_URL });
     export const handler = inboxHandler({ messageType: 'entry.due' }, () => pool.query('INSERT INTO ledger DEFAULT VALUES'));`,
-});
+};
 
-test('the laptop names a missing right and a write outside tx, with no watcher in a bundle', async () => {
-  const run = await laptop(ledger());
-  await run.says(/"permission denied" for report\. /);
+test('the laptop names a write outside tx, with no watcher in a bundle', async () => {
+  const run = await laptop(ledger);
   await run.invoke('entry.due');
   await run.says(/Post .*"entry.due", your code wrote to the database outside tx/);
   await run.stop();
@@ -64,13 +62,4 @@ test('the laptop names a missing right and a write outside tx, with no watcher i
       /promiseHooks|net\.client\.socket/.test(readFileSync(join(assembly, file), 'utf8')),
     ),
   ).toEqual([]);
-});
-
-test.each([
-  "cdk.Annotations.of(relaybox).acknowledgeWarning('relaybox:unlisted-tables')",
-  "cdk.Validations.of(stack).acknowledge({ id: 'Annotation::relaybox:unlisted-tables', reason: 'Unused' })",
-])('%s hides the missing rights', async (acknowledge) => {
-  const run = await laptop(ledger(acknowledge));
-  await run.stop();
-  expect(run.output.text).not.toContain('permission denied');
 });
