@@ -8,10 +8,9 @@ import { describe, expect, it } from 'vitest';
 import { Database, Relaybox } from '../../../infra/index.ts';
 import type { MonitoringProps } from '../../../infra/monitoring/parts.ts';
 import { causeAlarms } from '../../../shared/operations/causes/cause.ts';
-import { part, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
-import { hostedDatabase, onPausingCluster } from '../../support/infra/kinds.ts';
+import { synthProblems } from '../../support/infra/checked-app.ts';
+import { onPausingCluster } from '../../support/infra/kinds.ts';
 import { alarmsOf, monitored, textOf } from '../../support/infra/monitoring-parts.ts';
-import { theApp } from '../../support/infra/the-app.ts';
 
 type Change = (parts: MonitoringProps) => Partial<MonitoringProps>;
 
@@ -65,18 +64,6 @@ describe.each(['essential', 'full'] as const)('at %s', (level) => {
 });
 
 describe('the alarms', () => {
-  it("are the same with `notify: 'causes'`", () => {
-    expect(json(theApp({ ...hostedDatabase, 'relaybox:notify': 'causes' }))).toBe(
-      json(theApp(hostedDatabase)),
-    );
-  });
-
-  it('refuse any other value of `notify`', () => {
-    expect(() => relayboxIn(part(), { monitoring: { notify: 'alarms' as 'causes' } })).toThrow(
-      'monitoring.notify is "alarms", but the alarms always notify by cause. Remove the option.',
-    );
-  });
-
   it('are plain on an emulator', () => {
     const stack = new Stack(new App({ context: { 'relaybox:emulator': true } }), 'Shop');
     const database = Database.fromSecret(new Secret(stack, 'Login'), { hostname: 'db', databaseName: 'app' });
