@@ -5,7 +5,6 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { withLayoutOf } from '../../../cli/console/page/edit.ts';
 import { certificateOption, fileOption, time } from '../../../cli/options.ts';
 import { readSettings } from '../../../shared/lambda/settings/environment.ts';
-import { producerFromEnvironment } from '../../../shared/outbox/producer-environment.ts';
 import { scratchFolder } from '../../support/scratch.ts';
 import { watchWarnings } from '../../support/warnings.ts';
 
@@ -111,11 +110,6 @@ describe('a variable', () => {
       readSettings({ RELAYBOX_DATABASE: JSON.stringify({ host, database: 'd', secretArn: 'a' }) });
     expect(() => at('127.0.0.1:5432')).toThrow(/host must be/);
     expect(at('::1').database).toMatchObject({ host: '::1' });
-  });
-
-  test('with a misspelt limit is refused', () => {
-    const RELAYBOX_DESTINATION_LIMITS = '{"orders":{"type":"sns","maxbytes":2048}}';
-    expect(() => producerFromEnvironment({ RELAYBOX_DESTINATION_LIMITS })).toThrow(/maxBytes/);
   });
 });
 

@@ -51,6 +51,12 @@ describe('RELAYBOX_DESTINATION_LIMITS, which grantProduce sets, decides what add
     expect(await outbox.add({}, unlisted)).toMatchObject([{ added: true }, { added: true }]);
   });
 
+  test("a later release's field is ignored, and the known limits hold", async () => {
+    const outbox = under('{"orders":{"type":"sqs","maxBytes":1000,"maxHeaders":3}}');
+    expect(await outbox.add({}, text(10))).toMatchObject({ added: true });
+    await expect(outbox.add({}, text(1_000))).rejects.toMatchObject({ field: 'payload' });
+  });
+
   test.each([
     ['no JSON', 'no JSON'],
     ['a number', '7'],
@@ -67,4 +73,9 @@ test('an outbox refuses a misspelt option', () => {
   const options: object = { serialiseKeys: true };
   expect(() => postgresOutbox(options)).toThrow(/serialiseKeys.*serializeKeys/);
   expect(() => sqlServerOutbox(options)).toThrow(/serialiseKeys.*serializeKeys/);
+});
+
+test('an outbox refuses a misspelt limit in its options', () => {
+  const options: object = { destinations: { orders: { type: 'sns', maxbytes: 2048 } } };
+  expect(() => postgresOutbox(options)).toThrow(/maxbytes.*maxBytes/);
 });
