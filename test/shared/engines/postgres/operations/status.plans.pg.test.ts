@@ -1,13 +1,12 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { postgresNames } from '../../../../../shared/engines/postgres/names.ts';
+import { inboxLanes, inboxStatus } from '../../../../../shared/engines/postgres/operations/inbox-status.ts';
 import { strandedKeys } from '../../../../../shared/engines/postgres/operations/maintenance.ts';
-import { runnerOn } from '../../../../../shared/engines/postgres/operations/runner.ts';
 import {
-  inboxLanes,
-  inboxStatus,
   outboxLanes,
   outboxStatus,
-} from '../../../../../shared/engines/postgres/operations/status.ts';
+} from '../../../../../shared/engines/postgres/operations/outbox-status.ts';
+import { runnerOn } from '../../../../../shared/engines/postgres/operations/runner.ts';
 import { countingServer } from '../../../../support/buffers.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
 

@@ -1,0 +1,178 @@
+import { NOT_YET_PATTERN } from '../../../core/not-yet.ts';
+import {
+  justDueSeconds,
+  refundedSearch,
+  retiredDays,
+  waitsSearch,
+} from '../../../operations/reading/status.ts';
+import { countLimit } from '../../../operations/responses/index.ts';
+import { by, dirty, type FilteredIndex, rowsIn, seek } from '../hints.ts';
+import { keptDueSince } from '../inbox/settle.ts';
+import { binary, type Names } from '../names.ts';
+import { free, isJob, iso, now, paused } from '../sql.ts';
+import { inboxDueFirst, retrying } from './samples.ts';
+import { age, keyedRows, scanLimit, tried } from './shared.ts';
+import { blockedKeys, laneState, looseScan } from './status-parts.ts';
+
+/** A value of the head `r` of the key `i`. */
+const ofHead = (names: Names, value = 'r.[CreatedAtUtc]'): string =>
+  `(SELECT TOP (1) ${value} FROM ${keyedRows(names, seek)} AND r.[KeyDigest] = i.[KeyDigest] AND r.[Sequence] = i.[HeadSequence])`;
+
+/** Inbox lanes. A type that is only ever parked behind other types is found among the first keyed rows. */
+export function inboxLanes(names: Names): string {
+  const scan = (index: FilteredIndex, type: string, order: string, since = order): string =>
+    `SELECT TOP (1) @next = i.[LaneDigest], @consumer = i.[Consumer], @type = i.[${type}], @since = ${since}
+  FROM ${rowsIn(names, index, 'i', by)} AND i.[LaneDigest] > @place ORDER BY i.[LaneDigest], ${order};`;
+  // The index of Failed rows is on the lane's texts, not its digest.
+  const failed = (after: string): string =>
+    `SELECT TOP (1) @next = t.[LaneDigest], @consumer = t.[Consumer], @type = t.[MessageType]
+  FROM ${rowsIn(names, 'inbox_index_failed', 't', by)} AND ${after} ORDER BY t.[Consumer], t.[MessageType];`;
+  const probes = [
+    `${failed('t.[Consumer] = @consumer AND t.[MessageType] > @type')}\n  IF @next IS NULL ${failed('t.[Consumer] > @consumer')}`,
+    scan('inbox_index_ready', 'MessageType', 'i.[Sequence]', 'i.[CreatedAtUtc]'),
+    scan('inbox_index_waiting', 'MessageType', 'i.[NextAttemptAtUtc]'),
+    scan('keys_index_due', 'HeadType', 'i.[HeadSequence]', ofHead(names)),
+    scan('keys_index_waiting', 'HeadType', 'i.[NextAttemptAtUtc]'),
+  ];
+  return `
+DECLARE @lanes TABLE ([Consumer] NVARCHAR(200) NULL, [MessageType] NVARCHAR(200) NOT NULL, [Known] BIT NOT NULL, [Since] DATETIMEOFFSET NULL);
+DECLARE @place BINARY(32), @next BINARY(32), @consumer NVARCHAR(200) = N'', @type NVARCHAR(200) = N'', @since DATETIMEOFFSET, @found INT;
+${probes.map((probe) => looseScan('0x', probe, '@consumer, @type')).join('\n')}
+INSERT INTO @lanes SELECT MIN(s.[Consumer]), MIN(s.[MessageType]), 0, NULL FROM (
+  SELECT TOP (${scanLimit}) r.[LaneDigest], r.[Consumer], r.[MessageType] FROM ${keyedRows(names)}
+) AS s GROUP BY s.[LaneDigest];
+INSERT INTO @lanes SELECT n.[Consumer], n.[MessageType], 1, NULL FROM ${names.inboxLanes} AS n
+WHERE n.[LastClaimAtUtc] > DATEADD(day, -${retiredDays}, ${now}) OR ${paused('n')};
+SELECT ISNULL(l.[Consumer], N'') AS [consumer], l.[MessageType] AS [message_type], l.[Known] AS [known], ${age('l.[Since]')} AS [age] FROM @lanes AS l;`;
+}
+
+/** Why a row waits. Null for a retry. */
+function whyItWaits(alias: string): string {
+  return `CASE WHEN NOT (${tried(alias)}) THEN 'scheduled' WHEN ${alias}.[LastError] LIKE N'${NOT_YET_PATTERN}' THEN 'not yet' END`;
+}
+
+/**
+ * The row `i` is parked behind the head of the key `k`, which waits or has only just become due. A replayed row has a due
+ * time, and is left out because its creation says nothing about its wait.
+ */
+const behindWaitingHead = `k.[HeadSequence] <> i.[Sequence] AND i.[NextAttemptAtUtc] IS NULL
+      AND k.[NextAttemptAtUtc] > DATEADD(second, -${justDueSeconds}, ${now})`;
+
+/**
+ * Fills `@keyed` with the rows that may be parked. One bounded scan serves all lanes, because the index is ordered by key.
+ * Jobs with a `jobKey` can wait for months, and then fill that scan. So it then adds the rows behind each lane's first
+ * waiting, blocked and due keys, where jobs can crowd out only the keys of their own type that are due after them.
+ */
+function keyedSample(
+  names: Names,
+  limit: number,
+  rows: (index: FilteredIndex) => string,
+  failed: string,
+): string {
+  const values = `r.[LaneDigest], r.[KeyDigest], r.[Sequence], r.[CreatedAtUtc], r.[NextAttemptAtUtc], IIF(${isJob('r')}, 1, 0) AS [IsJob]`;
+  const insert =
+    'INSERT INTO @keyed ([LaneDigest], [KeyDigest], [Sequence], [CreatedAtUtc], [NextAttemptAtUtc], [IsJob], [Sampled])';
+  const first = (head: string, from: string, order: string): string =>
+    `SELECT * FROM (SELECT TOP (${waitsSearch}) i.[KeyDigest], ${head} AS [Head] FROM ${from} ORDER BY ${order}) AS s`;
+  return `
+DECLARE @keyed TABLE ([LaneDigest] BINARY(32) NOT NULL, [KeyDigest] BINARY(32) NOT NULL, [Sequence] BIGINT NULL,
+  [CreatedAtUtc] DATETIMEOFFSET NULL, [NextAttemptAtUtc] DATETIMEOFFSET NULL, [IsJob] INT NOT NULL, [Sampled] INT NOT NULL);
+DECLARE @sampled INT;
+${insert}
+SELECT TOP (${limit}) ${values}, 1 FROM ${keyedRows(names)};
+SET @sampled = @@ROWCOUNT;
+IF @sampled = ${limit}
+${insert}
+SELECT TOP (${limit}) b.[LaneDigest], b.[KeyDigest], b.[Sequence], b.[CreatedAtUtc], b.[NextAttemptAtUtc], b.[IsJob], 0
+FROM @lanes AS l CROSS APPLY (
+  ${first('i.[HeadSequence]', rows('keys_index_waiting'), 'i.[NextAttemptAtUtc]')}
+  UNION ALL ${first('i.[Sequence]', `${failed} AND i.[BlocksKey] = 1`, 'i.[Id]')}
+  UNION ALL ${first('i.[HeadSequence]', rows('keys_index_due'), 'i.[HeadSequence]')}
+) AS f CROSS APPLY (
+  SELECT TOP (${limit}) ${values} FROM ${keyedRows(names, seek)} AND r.[KeyDigest] = f.[KeyDigest] AND r.[Sequence] > f.[Head]
+  ORDER BY r.[Sequence]
+) AS b;`;
+}
+
+/** The figures of the lanes `@p1`. Every scan is bounded. */
+export function inboxStatus(names: Names, backlogRows: number): string {
+  const rows = (index: FilteredIndex, next?: '<=' | '>'): string =>
+    `${rowsIn(names, index, 'i', by)} AND i.[LaneDigest] = l.[LaneDigest]${next ? ` AND i.[NextAttemptAtUtc] ${next} ${now}` : ''}`;
+  const counted = (from: string, unleased: string, claimed: string, limit: number): string => `(
+  SELECT ISNULL(SUM(s.[Free]), 0) AS [Free], ISNULL(SUM(1 - s.[Free]), 0) AS [Busy], ISNULL(SUM(s.[Free] * s.[Claimed]), 0) AS [Expired]
+  FROM (SELECT TOP (${limit}) IIF(${unleased}, 1, 0) AS [Free], IIF(${claimed}, 1, 0) AS [Claimed] FROM ${from}) AS s
+)`;
+  const freeKey = `i.[LockedUntilUtc] <= ${now}`;
+  // A row that another program ended stays in these indexes until maintenance completes it.
+  const ofRows = (from: string, limit = backlogRows) =>
+    counted(`${from} AND i.[State] < 2`, free('i'), 'i.[State] = 1', limit);
+  const ofKeys = (from: string, limit = backlogRows) =>
+    counted(from, freeKey, 'i.[LockToken] IS NOT NULL', limit);
+  const oldest = (from: string, unleased: string, order = 'i.[NextAttemptAtUtc]', since = order): string =>
+    `SELECT * FROM (SELECT TOP (1) ${since} AS [Since] FROM ${from} AND ${unleased} ORDER BY ${order}) AS s`;
+  const refunded = (from: string, since: string): string =>
+    `SELECT * FROM (SELECT TOP (${refundedSearch}) ${since} AS [Since] FROM ${from} ORDER BY i.[NextAttemptAtUtc]) AS s`;
+  const soonest = (from: string, why: string): string =>
+    `SELECT * FROM (SELECT TOP (${waitsSearch}) ${why} AS [Why], i.[NextAttemptAtUtc] AS [Due] FROM ${from} ORDER BY i.[NextAttemptAtUtc]) AS s`;
+  // The index is on the texts. `rows` adds the digest, which tells apart types that differ only in case.
+  const failed = `${rows('inbox_index_failed')} AND i.[Consumer] = ${binary('l.[Consumer]')} AND i.[MessageType] = ${binary('l.[MessageType]')}`;
+  return `
+DECLARE @lanes TABLE ([LaneDigest] BINARY(32) NOT NULL PRIMARY KEY, [Consumer] NVARCHAR(200) NOT NULL, [MessageType] NVARCHAR(200) NOT NULL);
+INSERT INTO @lanes SELECT CONVERT(BINARY(32), g.[digest], 2), g.[consumer], g.[messageType]
+FROM OPENJSON(@p1) WITH ([digest] CHAR(64), [consumer] NVARCHAR(200), [messageType] NVARCHAR(200)) AS g;${keyedSample(names, backlogRows, rows, failed)}
+SELECT l.[Consumer] AS [consumer], l.[MessageType] AS [message_type],
+  ready_rows.[Free] AS [ready_due], ready_rows.[Busy] AS [ready_busy], due_rows.[Free] AS [come_due],
+  due_rows.[Busy] AS [come_busy], waiting_rows.[Free] + waiting_rows.[Busy] AS [waiting],
+  ready_keys.[Free] AS [keys_due], ready_keys.[Busy] AS [keys_busy], due_keys.[Free] AS [keys_come],
+  due_keys.[Busy] AS [keys_come_busy],
+  ready_rows.[Expired] + due_rows.[Expired] + ready_keys.[Expired] + due_keys.[Expired] AS [expired],
+  waiting_keys.[Free] AS [keys_waiting], waiting_keys.[Busy] AS [keys_waiting_busy],
+  ISNULL(parked_rows.[Parked], 0) AS [parked], ISNULL(parked_rows.[Seen], 0) AS [parked_seen], failed_rows.[Failed] AS [failed],
+  ${blockedKeys(`i.[BlocksKey] FROM ${failed}`)} AS [blocked],
+  ${age('oldest_due.[Since]')} AS [oldest_due_seconds], ${age('lane_row.[LastClaimAtUtc]')} AS [last_claim_seconds],
+  CASE WHEN lane_row.[ThrottledUntilUtc] > ${now} THEN ${iso('lane_row.[ThrottledUntilUtc]')} END AS [throttled_until],
+  lane_row.[ThrottledReason] AS [throttled_reason], lane_row.[StartLog] AS [start_log],
+  next_waits.[Scheduled] AS [waits_scheduled], next_waits.[NotYet] AS [waits_not_yet],
+  ${iso('next_waits.[NextAt]')} AS [waits_next_at],
+  retry_sample.[Retries] AS [retries], ${age('parked_rows.[HeldSince]')} AS [held_seconds],
+  failed_rows.[Missed] AS [on_failed_missed], ${laneState}
+FROM @lanes AS l
+LEFT JOIN ${names.inboxLanes} AS lane_row ON lane_row.[LaneDigest] = l.[LaneDigest]
+CROSS APPLY ${ofRows(rows('inbox_index_ready'))} AS ready_rows
+CROSS APPLY ${ofRows(rows('inbox_index_waiting', '<='))} AS due_rows
+CROSS APPLY ${ofRows(rows('inbox_index_waiting', '>'), scanLimit)} AS waiting_rows
+CROSS APPLY ${ofKeys(rows('keys_index_due'))} AS ready_keys
+CROSS APPLY ${ofKeys(rows('keys_index_waiting', '<='))} AS due_keys
+CROSS APPLY ${ofKeys(rows('keys_index_waiting', '>'), scanLimit)} AS waiting_keys
+CROSS APPLY (
+  SELECT SUM(IIF(t.[Why] = 'scheduled', 1, 0)) AS [Scheduled], SUM(IIF(t.[Why] = 'not yet', 1, 0)) AS [NotYet], MIN(t.[Due]) AS [NextAt] FROM (
+    ${soonest(`${rows('inbox_index_waiting', '>')} AND i.[State] < 2`, whyItWaits('i'))}
+    UNION ALL ${soonest(rows('keys_index_waiting', '>'), ofHead(names, whyItWaits('r')))}
+  ) AS t WHERE t.[Why] IS NOT NULL
+) AS next_waits
+CROSS APPLY (SELECT COUNT(*) AS [Retries] FROM ${inboxDueFirst(names, 'l.[LaneDigest]', countLimit)} AS m WHERE ${retrying('inbox', 'm')}) AS retry_sample
+CROSS APPLY (
+  SELECT COUNT(*) AS [Failed], ISNULL(SUM(s.[BlocksKey]), 0) AS [Blocked], COUNT(s.[FinalAttempt]) AS [Missed] FROM (
+    SELECT TOP (${scanLimit}) i.[FinalAttempt], CONVERT(INT, ISNULL(i.[BlocksKey], 0)) AS [BlocksKey] FROM ${failed}
+  ) AS s
+) AS failed_rows
+LEFT JOIN (
+  SELECT i.[LaneDigest], SUM(CASE WHEN k.[HeadSequence] = i.[Sequence] THEN 0 ELSE 1 END) AS [Parked],
+    IIF(MAX(i.[Sampled] * (1 - i.[IsJob])) = 1, @sampled, SUM(1 - i.[Sampled])) AS [Seen],
+    MIN(CASE WHEN ${behindWaitingHead} THEN i.[CreatedAtUtc] END) AS [HeldSince]
+  FROM (
+    SELECT s.[LaneDigest], s.[KeyDigest], s.[Sequence], s.[CreatedAtUtc], s.[NextAttemptAtUtc], s.[IsJob], MAX(s.[Sampled]) AS [Sampled]
+    FROM @keyed AS s GROUP BY s.[LaneDigest], s.[KeyDigest], s.[Sequence], s.[CreatedAtUtc], s.[NextAttemptAtUtc], s.[IsJob]
+  ) AS i
+  LEFT JOIN ${names.keys} AS k ${dirty} ON k.[KeyDigest] = i.[KeyDigest] AND k.[Blocked] = 0
+  GROUP BY i.[LaneDigest]
+) AS parked_rows ON parked_rows.[LaneDigest] = l.[LaneDigest]
+CROSS APPLY (SELECT MIN(t.[Since]) AS [Since] FROM (
+  ${oldest(rows('inbox_index_ready'), free('i'), 'i.[Sequence]', 'i.[CreatedAtUtc]')}
+  UNION ALL ${oldest(rows('inbox_index_waiting', '<='), free('i'))}
+  UNION ALL ${oldest(rows('keys_index_due'), freeKey, 'i.[HeadSequence]', ofHead(names))}
+  UNION ALL ${oldest(rows('keys_index_waiting', '<='), freeKey)}
+  UNION ALL ${refunded(`${rows('inbox_index_waiting')} AND i.[State] < 2`, keptDueSince('i'))}
+  UNION ALL ${refunded(rows('keys_index_waiting'), ofHead(names, keptDueSince('r')))}
+) AS t) AS oldest_due;`;
+}

@@ -1,0 +1,29 @@
+import { blockedSearch } from '../../../operations/reading/status.ts';
+import { iso, nowMs, paused } from '../sql.ts';
+import { age, flag, scanLimit } from './shared.ts';
+
+/** The breaker, the pause and the owners of `lane_row`. */
+export const laneState = `lane_row.[Failures] AS [failures], lane_row.[LastError] AS [last_error],
+  ${iso('lane_row.[UnavailableSinceUtc]')} AS [unavailable_since], ${iso('lane_row.[UnavailableUntilUtc]')} AS [unavailable_until],
+  ${flag(paused('lane_row'))} AS [paused], lane_row.[PausedBy] AS [paused_by], lane_row.[PausedReason] AS [paused_reason],
+  ${iso('lane_row.[PausedAtUtc]')} AS [paused_at], ${iso('lane_row.[PausedUntilUtc]')} AS [paused_until],
+  ${age('lane_row.[PausedAtUtc]')} AS [paused_seconds], lane_row.[Owners] AS [owners], ${nowMs} AS [now_ms]`;
+
+/** A loose index scan into `@lanes`, one probe per lane, for at most `@p1` lanes. `probe` sets `@next` to the lane after `@place`. */
+export function looseScan(first: string, probe: string, lane: string): string {
+  return `SELECT @place = ${first}, @found = 0;
+WHILE @found < @p1
+BEGIN
+  SELECT @next = NULL, @since = NULL;
+  ${probe}
+  IF @next IS NULL BREAK;
+  INSERT INTO @lanes VALUES (${lane}, 0, @since);
+  SELECT @place = @next, @found = @found + 1;
+END;`;
+}
+
+/** `failed_rows.[Blocked]`, or the result of a longer search if the scan of Failed rows stopped early. */
+export function blockedKeys(search: string): string {
+  return `CASE WHEN failed_rows.[Failed] < ${scanLimit} THEN failed_rows.[Blocked] ELSE (
+    SELECT COUNT(*) FROM (SELECT TOP (${blockedSearch}) ${search}) AS s WHERE s.[BlocksKey] = 1) END`;
+}
