@@ -1,6 +1,6 @@
 import { afterMicrotasks } from './after-microtasks.ts';
 
-/** Prisma sends a `findUnique` only after a tick of its own. On SQL Server, Knex and Kysely get their answers after one. */
+/** On SQL Server, Knex and Kysely get the answer of a read only after a tick, and reach `tx` again before the next. */
 const TICKS = 2;
 
 /**
