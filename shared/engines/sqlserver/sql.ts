@@ -119,6 +119,6 @@ export function free(alias: string): string {
 }
 
 /** The inbox row is a job with a `jobKey`. */
-export function isJob(alias: string): string {
+export function isKeyedJob(alias: string): string {
   return `${alias}.[Source] LIKE N'${JOB_SOURCE_PREFIX}%'`;
 }

@@ -10,7 +10,7 @@ export type IfLocked = 'skip' | 'wait';
 
 export interface EngineMarkOptions {
   /** The transaction's COMMIT may go along. */
-  readonly last: boolean;
+  readonly withCommit: boolean;
   readonly ifLocked: IfLocked;
   /** How long the handler ran, by the worker's clock. */
   readonly runMs: number | null;
@@ -60,10 +60,12 @@ export function marks<Tx>(engine: MarkStatements, locked: LockedKeys): Marks<Tx>
     { executor }: Transaction<Tx>,
     messages: readonly ClaimedInboxMessage[],
     options: MarkOptions,
-    last: boolean,
+    withCommit: boolean,
   ): Promise<Marked | undefined> {
     const runMs = options.runMs ?? null;
-    return mark(options, (ifLocked) => engine.markProcessed(executor, messages, { last, ifLocked, runMs }));
+    return mark(options, (ifLocked) =>
+      engine.markProcessed(executor, messages, { withCommit, ifLocked, runMs }),
+    );
   }
 
   return {

@@ -7,7 +7,7 @@ import type { ClaimedInboxMessage } from '../../../inbox/store/store.ts';
 import { digestOf } from '../digest.ts';
 import { besides, writing } from '../hints.ts';
 import type { Names } from '../names.ts';
-import { idText, isJob, iso, later, now, untilError } from '../sql.ts';
+import { idText, isKeyedJob, iso, later, now, untilError } from '../sql.ts';
 import { markUnderKeys, underKey } from './keys.ts';
 
 /**
@@ -149,7 +149,7 @@ WHERE ${fence('f.[token]')}`;
  * gets a start time, the only trace of its claim. It may have called a provider under its id, so it must not be replaced.
  */
 export function releasing(names: Names, messages: readonly ClaimedInboxMessage[]): Write {
-  const started = `[AttemptStartedAtUtc] = IIF(${isJob('i')}, ${now}, i.[AttemptStartedAtUtc])`;
+  const started = `[AttemptStartedAtUtc] = IIF(${isKeyedJob('i')}, ${now}, i.[AttemptStartedAtUtc])`;
   return updating(names, `[State] = 0, ${refundAttempt}, ${endLease}, ${started}`, messages);
 }
 

@@ -9,7 +9,7 @@ import { countLimit } from '../../../operations/responses/index.ts';
 import { by, dirty, type FilteredIndex, rowsIn, seek } from '../hints.ts';
 import { keptDueSince } from '../inbox/settle.ts';
 import { binary, type Names } from '../names.ts';
-import { free, isJob, iso, now, paused } from '../sql.ts';
+import { free, isKeyedJob, iso, now, paused } from '../sql.ts';
 import { inboxDueFirst, retrying } from './samples.ts';
 import { age, keyedRows, scanLimit, tried } from './shared.ts';
 import { blockedKeys, laneState, looseScan } from './status-parts.ts';
@@ -69,7 +69,7 @@ function keyedSample(
   rows: (index: FilteredIndex) => string,
   failed: string,
 ): string {
-  const values = `r.[LaneDigest], r.[KeyDigest], r.[Sequence], r.[CreatedAtUtc], r.[NextAttemptAtUtc], IIF(${isJob('r')}, 1, 0) AS [IsJob]`;
+  const values = `r.[LaneDigest], r.[KeyDigest], r.[Sequence], r.[CreatedAtUtc], r.[NextAttemptAtUtc], IIF(${isKeyedJob('r')}, 1, 0) AS [IsJob]`;
   const insert =
     'INSERT INTO @keyed ([LaneDigest], [KeyDigest], [Sequence], [CreatedAtUtc], [NextAttemptAtUtc], [IsJob], [Sampled])';
   const first = (head: string, from: string, order: string): string =>

@@ -51,7 +51,12 @@ async function worker({ url = db.url, query = '', max = 2 } = {}) {
   const begin = (limits = {}) => database.begin({ ...LIMITS, backlog: { ...backlog }, ...limits });
   type Begun = Awaited<ReturnType<typeof begin>>;
   async function finish(transaction: Begun, n: number): Promise<void> {
-    const mark = { text: 'INSERT INTO public.effects VALUES ($1)', values: [n], writes: true, last: true };
+    const mark = {
+      text: 'INSERT INTO public.effects VALUES ($1)',
+      values: [n],
+      writes: true,
+      withCommit: true,
+    };
     await execute(transaction.executor, mark);
     await transaction.commit();
   }
