@@ -40,15 +40,15 @@ export class UnitOfWork<Tx> {
   /**
    * Ends work that has returned a failure. It never commits, because a server does not know of every write, such as
    * one to a foreign table.
-   * @param refusal is thrown unless the work is known to have written nothing
+   * @param returnedFailure is thrown unless the work is known to have written nothing
    */
-  async endUnwritten(refusal: Error, writes: Pick<Nesting, 'mayHaveWritten'>): Promise<void> {
+  async endUnwritten(returnedFailure: Error, writes: Pick<Nesting, 'mayHaveWritten'>): Promise<void> {
     if (this.#transaction) this.scope.assertOpen();
     const incomplete = await this.scope.seal(false);
     clearTimeout(this.#timer);
     if (incomplete) {
       this.#destroy();
-      throw this.#transaction ? refusal : incomplete;
+      throw this.#transaction ? returnedFailure : incomplete;
     }
     const transaction = await this.#transaction?.catch(() => undefined);
     const wrote = await untilDeadline(this.deadline, async () => {
@@ -56,7 +56,7 @@ export class UnitOfWork<Tx> {
       await transaction?.rollback();
       return sentWrite;
     });
-    if (wrote || this.scope.hasUnflushed) throw refusal;
+    if (wrote || this.scope.hasUnflushed) throw returnedFailure;
   }
 
   /**

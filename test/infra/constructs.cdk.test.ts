@@ -9,7 +9,7 @@ import * as secretsmanager from 'aws-cdk-lib/aws-secretsmanager';
 import * as sqs from 'aws-cdk-lib/aws-sqs';
 import { describe, expect, it, vi } from 'vitest';
 import { Database, Destination, Relaybox, type RelayboxProps } from '../../infra/index.ts';
-import { typeDigest } from '../../shared/lambda/runtime/wake.ts';
+import { typeDigest } from '../../shared/publish/inbox-wakers.ts';
 import { inline } from '../support/infra/inline.ts';
 
 // The CDK's classes don't fit its own interfaces under `exactOptionalPropertyTypes`: hence the `as`.

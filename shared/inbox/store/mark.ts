@@ -2,7 +2,7 @@ import type { SqlExecutor } from '../../core/executor.ts';
 import type { Transaction } from '../../transaction/transaction.ts';
 import { hasKey, type KeyLease } from './keys.ts';
 import type { LockedKeys } from './locked-keys.ts';
-import { endedRow, type SettleStatements, type Write } from './settle.ts';
+import { failedRow, type SettleStatements, type Write } from './settle.ts';
 import type { ClaimedInboxMessage, InboxStore, Marked, MarkOptions } from './store.ts';
 
 /** What a mark does about a key that another transaction has locked. */
@@ -84,7 +84,7 @@ export function marks<Tx>(engine: MarkStatements, locked: LockedKeys): Marks<Tx>
       const { executor } = transaction;
       // A deployment may have removed the hook since the handler gave up.
       const write = engine.failing([
-        { ...endedRow(message, policy), compensated: policy.hasOnFailed === true },
+        { ...failedRow(message, policy), compensated: policy.hasOnFailed === true },
       ]);
       if (hasKey(message))
         return await mark(options, (ifLocked) => engine.markUnderKey(executor, message, write, ifLocked));

@@ -67,7 +67,7 @@ export class Settler {
     const outcomes = this.#queue.splice(0);
     const failures = outcomes.filter((outcome) => outcome.reason !== undefined);
     const releases = outcomes.filter((outcome) => outcome.reason === undefined);
-    // The policy carries this, so that your own store need not know of refusals.
+    // A policy without `hasOnFailed` is what skips the hook. So your own store need not know of refusals.
     for (const [withoutOnFailed, some] of Map.groupBy(failures, (failure) => failure.withoutOnFailed)) {
       const policy = withoutOnFailed ? { onFailedKey } : this.#options;
       await this.#write(some, () => store.markFailed(some, policy), policy);

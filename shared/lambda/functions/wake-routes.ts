@@ -1,5 +1,5 @@
 import { warnOnce } from '../../core/warn.ts';
-import { typeDigest } from '../runtime/wake.ts';
+import { typeDigest } from '../../publish/inbox-wakers.ts';
 import type { Settings } from '../settings/environment.ts';
 
 const ADVICE = 'Name the same types in the code and in addHandler, or in RELAYBOX_INBOX_WAKE_QUEUE_URLS.';

@@ -13,8 +13,7 @@ import type { Wakes } from '../runtime/wake.ts';
 export interface Listeners {
   readonly telemetry: Telemetry;
   readonly wakes: Wakes;
-  /** Wakes the relay. */
-  readonly wake: () => Promise<void>;
+  readonly wakeRelay: () => Promise<void>;
 }
 
 /**
@@ -71,12 +70,12 @@ export class Additions implements OutboxReport, InboxReport {
 
   /** Counts, and wakes the relay and the handlers. Never rejects. */
   async committed(): Promise<void> {
-    const { telemetry, wakes, wake } = this.#listeners;
+    const { telemetry, wakes, wakeRelay } = this.#listeners;
     for (const [destination, count] of this.#addedByDestination) telemetry.count('Added', count, destination);
     for (const row of this.#inboxRows) this.#inboxReport.addedToInbox(row);
     stepListener()?.(this.#steps);
     await Promise.all([
-      this.#addedByDestination.size > 0 && wakes.relays(() => tryToWake('the relay', telemetry, wake)),
+      this.#addedByDestination.size > 0 && wakes.relays(() => tryToWake('the relay', telemetry, wakeRelay)),
       wakes.handlers(this.#inboxRows.filter(({ failedReason }) => failedReason === null)),
     ]);
   }

@@ -6,7 +6,7 @@ import { type App, Duration, aws_lambda as lambda } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { InboxProps } from '../../../infra/index.ts';
-import { typeDigest } from '../../../shared/lambda/runtime/wake.ts';
+import { typeDigest } from '../../../shared/publish/inbox-wakers.ts';
 import { invokeBare } from '../../support/infra/bare-process.ts';
 import { part, queue, relayboxIn, synthProblems } from '../../support/infra/checked-app.ts';
 import { inline } from '../../support/infra/inline.ts';
