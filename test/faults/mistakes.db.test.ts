@@ -135,6 +135,7 @@ describe.each(Object.entries({ ...producers, ...handlers, ...others }))('in %s',
 });
 
 const read = ({ tx }) => tx.query('SELECT 1 AS one', []);
+const readUnion = ({ tx }) => tx.query('(SELECT 1 AS one) UNION (SELECT 1)', []);
 const writeLate = ({ tx }) => db.effects.write(tx, 'late');
 const addLate = ({ outbox }) => outbox.add(message);
 
@@ -156,10 +157,13 @@ describe.each(Object.entries({ ...producers, ...handlers, ...others }))('just af
     expect(await stored()).toEqual([0, 0]);
   });
 
-  test('a read is run, and the work commits', async () => {
+  test.each([
+    ['a read', read],
+    ['a union that begins with a bracket', readUnion],
+  ])('%s is run, and the work commits', async (_, use) => {
     let answer: Promise<unknown>;
     const work = (tools) => {
-      answer = justAfter(() => read(tools));
+      answer = justAfter(() => use(tools));
     };
     expect([await run(writing(work)), await stored()]).toEqual(['committed', [1, 0]]);
     expect(await answer).toMatchObject({ rows: [{ one: 1 }] });

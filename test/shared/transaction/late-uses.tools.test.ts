@@ -43,6 +43,11 @@ describe.each(Object.entries(senders))('%s', (_, send) => {
       expect(await leaveBehind(use)).toBe('awaited, looked');
     });
 
+    test('a union that begins with a bracket is a read', async () => {
+      const use = (tx: SqlServerTx) => send(tx, '(SELECT looked) UNION (SELECT 1)');
+      expect(await leaveBehind(use)).toBe('awaited, looked, commit');
+    });
+
     test("a read is run, and the work commits without a timer's write", async () => {
       const use = (tx: SqlServerTx) => {
         setImmediate(() => send(tx, 'INSERT forgotten').then(ignore, ignore));

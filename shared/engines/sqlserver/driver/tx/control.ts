@@ -68,7 +68,7 @@ export function batchOf(text: string | undefined): SqlBatch {
   const code = codeOf(text ?? '');
   const first = firstCommands(code);
   return {
-    writes: !/^[\s;]*(?:select|with)\b/i.test(code) || WRITES.test(code),
+    writes: !/^[\s;(]*(?:select|with)\b/i.test(code) || WRITES.test(code),
     sets: SETS.test(code),
     locksSession: /\bsp_getapplock\b/i.test(code) && !/'Transaction'/i.test(text ?? ''),
     savepoint: first.find(({ control }) => control === 'rollback') ?? first.at(-1),
