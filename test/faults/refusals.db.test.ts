@@ -1,5 +1,5 @@
 /** A refusal may meet work that has succeeded. So it compensates nothing, and a plain requeue undoes it. */
-import { afterAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { asPool } from '../../shared/engines/postgres/driver/tx/pool.ts';
 import { messageId, Rejected, textPayload } from '../../shared/index.ts';
 import { inboxBatchHandlerFor } from '../../shared/lambda/functions/inbox-batch-handler.ts';
@@ -63,12 +63,27 @@ const refusals = {
   }),
 };
 
+/** Waits as an ORM does, before its statement reaches `tx`. */
+async function late(use) {
+  for (let step = 0; step < 50; step++) await undefined;
+  return use();
+}
+
+const unawaited = {
+  'a write that is still running': ({ tx }) => db.effects.write(tx, 'audit'),
+  'a late write': ({ tx }) => late(() => db.effects.write(tx, 'audit')),
+  'a late add': ({ outbox }) => late(() => outbox.add(message)),
+  ...(engine.name === 'postgres' && {
+    'a late read that fails': ({ tx }) => late(() => tx.query('SELECT 1 / 0')),
+  }),
+};
+
 /** Each makes a handler that ships its orders, and then runs `after` if the order `bad` is among them. */
 const forms = {
   inboxHandler: (after, options = {}) =>
     inboxHandlerFor(lambdaEngine)({ ...type, ...options }, (one, tools) => ship([one], tools, after)),
-  inboxBatchHandler: (after) =>
-    inboxBatchHandlerFor(lambdaEngine)(type, (all, tools) => ship(all, tools, after)),
+  inboxBatchHandler: (after, options = {}) =>
+    inboxBatchHandlerFor(lambdaEngine)({ ...type, ...options }, (all, tools) => ship(all, tools, after)),
 };
 
 async function ship(orders, tools, after) {
@@ -100,6 +115,17 @@ describe.each(Object.entries(forms))('in an %s with onFailed', (_, handlerWith) 
       expect([await failedIds(), await effects()]).toEqual([[], ['ship bad', 'ship good']]);
     },
   );
+
+  test.each(Object.entries(unawaited))('%s is retried, and runs no hook at the end', async (_, forget) => {
+    const mistake = vi.fn((tools) => void forget(tools).catch(ignore));
+    await receive('bad');
+    await handlerWith(mistake, { maxRetries: 1, retry: { firstSeconds: 0 } })({});
+    expect([mistake.mock.calls.length, await failedIds(), await effects()]).toEqual([2, ['bad'], []]);
+
+    await requeueFailed();
+    await handlerWith(ignore)({});
+    expect([await failedIds(), await effects()]).toEqual([[], ['ship bad']]);
+  });
 
   test('work that the handler has committed itself is not compensated', async () => {
     await receive('bad');

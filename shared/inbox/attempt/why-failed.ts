@@ -9,6 +9,8 @@ export interface Facts {
   readonly thrown: AttemptFailure | undefined;
   /** What Relaybox has refused the application's code. That code may have caught it, and failed in another way. */
   readonly refusal: AttemptFailure | undefined;
+  /** The application's code has returned without awaiting all of its statements. */
+  readonly leftUnawaited: boolean;
   /** How the application's code has ended the transaction itself. */
   readonly endedInside: string | undefined;
   /** The error's text, if a second connection has failed too. */
@@ -25,8 +27,16 @@ export interface Facts {
 
 type Options = Pick<AttemptLimits, 'fullTime' | 'limitMs'> & ClassifyOptions;
 
-/** Chooses an attempt's one cause. The first rule that applies decides. */
+/** An attempt's one failure. If the handler's own work may have succeeded, `onFailed` must not compensate it. */
 export function whyFailed(facts: Facts, options: Options): AttemptFailure {
+  const failure = chooseCause(facts, options);
+  const { cause } = failure;
+  const mayHaveSucceeded = cause === 'refused' || cause === 'partly committed' || facts.leftUnawaited;
+  return mayHaveSucceeded ? { ...failure, withoutOnFailed: true } : failure;
+}
+
+/** The first rule that applies decides. */
+function chooseCause(facts: Facts, options: Options): AttemptFailure {
   const { thrown, refusal, endedInside, outage } = facts;
   if (thrown?.cause === 'no connection') return thrown;
   if (endedInside !== undefined)
