@@ -4,8 +4,8 @@ import { readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-/** What a build needs besides the dependencies and the peers. */
-const BUILD_TOOLS = /^(typescript|esbuild|preact|@types\/.*)$/;
+/** What a build and the release's examples need, besides the dependencies and the peers. */
+const DEV_PACKAGES = /^(typescript|esbuild|preact|zod|drizzle-orm|@types\/.*)$/;
 
 const run = promisify(execFile);
 const readJson = async (...path: string[]) => JSON.parse(await readFile(join(...path), 'utf8'));
@@ -23,7 +23,7 @@ export async function providePackages(folder: string, repository: string): Promi
   if (same) return await symlink(join(repository, 'node_modules'), join(folder, 'node_modules'), 'junction');
 
   const manifest = await readJson(folder, 'package.json');
-  const needed = ([name]: [string, unknown]) => BUILD_TOOLS.test(name) || name in manifest.peerDependencies;
+  const needed = ([name]: [string, unknown]) => DEV_PACKAGES.test(name) || name in manifest.peerDependencies;
   manifest.devDependencies = Object.fromEntries(Object.entries(manifest.devDependencies).filter(needed));
   await writeFile(join(folder, 'package.json'), JSON.stringify(manifest));
   // npm keeps the locked versions of what is left. The install scripts only set up a Node and a PostgreSQL.
