@@ -3,7 +3,7 @@ import { chown, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import pg from 'pg';
 import { vi } from 'vitest';
-import { startPostgres } from '../../shared/testing/postgres.ts';
+import { startTestServer } from './test-server.ts';
 
 export const master = { username: 'master', password: 'of-the-master' };
 
@@ -23,7 +23,7 @@ export async function startRdsLike({ forceTls = false, empty = false } = {}): Pr
   admin: pg.Client;
   stop(): Promise<void>;
 }> {
-  const server = await startPostgres({ durable: false });
+  const server = await startTestServer();
   const admin = await new pg.Client(server.url).connect();
   await admin.query(`CREATE ROLE rds_iam; CREATE ROLE master LOGIN CREATEROLE PASSWORD '${master.password}'`);
   await admin.query('CREATE DATABASE rdsadmin');

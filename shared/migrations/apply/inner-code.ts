@@ -1,4 +1,4 @@
-/** A block or a routine can commit, or set a `lock_timeout`, while it runs. No other session sees that, so its text must tell. */
+/** A block or a routine can commit, revoke a right or set a `lock_timeout` while it runs. Only its text tells that beforehand. */
 import { timeoutMs } from '../../engines/postgres/driver/given-up.ts';
 import { skim, tokens } from '../../engines/postgres/tokens.ts';
 import { isBlock } from './block.ts';
@@ -8,6 +8,7 @@ export interface InnerCode {
   /** The longest `lock_timeout` that it sets. 0 for none, and infinity for a computed one. */
   readonly lockMs: number;
   readonly commits: boolean;
+  readonly revokes: boolean;
 }
 
 /** These two are for code without its spaces and quotes. */
@@ -20,7 +21,7 @@ const MAX_CODE_LENGTH = 1_000_000;
 
 const ROUTINES = `
 SELECT code FROM pg_catalog.pg_proc, pg_catalog.concat('SET ', pg_catalog.array_to_string(proconfig, '; SET '), '; ', prosrc) AS code
-WHERE proname = ANY ($1::name[]) AND (prokind = 'p' OR code ~* 'lock_timeout')`;
+WHERE proname = ANY ($1::name[]) AND (prokind = 'p' OR code ~* 'lock_timeout|revoke')`;
 
 /**
  * Reads a statement's strings, and the routines that it names.
@@ -43,6 +44,7 @@ export async function innerCodeOf(send: Send, sql: string, context = ''): Promis
   return {
     lockMs: Math.max(0, ...(literal.length > 0 ? literal : settings)),
     commits: texts.some((text) => COMMITS.test(text)),
+    revokes: sources.some((source) => /\brevoke\b/i.test(source)),
   };
 }
 
