@@ -71,7 +71,8 @@ function contains(spec: FunctionSpec | undefined, files: ReadonlySet<string>): b
 }
 
 function haveSameOptions({ recipe: one }: FunctionSpec, { recipe: other }: Rebundlable): boolean {
-  return one?.entry === other.entry && JSON.stringify(one.bundling) === JSON.stringify(other.bundling);
+  if (one?.entry !== other.entry || one.wrapper !== other.wrapper) return false;
+  return JSON.stringify(one.bundling) === JSON.stringify(other.bundling);
 }
 
 /** Different files can give the same code. */

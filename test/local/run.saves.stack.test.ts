@@ -52,6 +52,51 @@ test('a save runs before the synth ends, in its own function alone, and a restar
   await app.stop();
 });
 
+const audit = (version: number) => `import { sqsConsumer } from 'relaybox/postgres/lambda';
+  const mapping = ({ body }) => ({ id: body, messageType: 'due', payload: {} });
+  const consume = sqsConsumer({ mapping }, () => { throw new Error('declined'); });
+  export const handler = async (event, context) => {
+    if (!event.Records) return { version: ${version}, pid: process.pid };
+    await consume(event, context);
+  };`;
+
+test('a saved consumer runs before the synth ends, and still keeps the records that its wrapper loses', async () => {
+  const app = await laptop({
+    'app.mjs': appOf("service().addConsumer('Audit', { source: 'shop', entry: 'audit.ts' })"),
+    'audit.ts': audit(1),
+  });
+  const batch = JSON.stringify({ Records: [{ messageId: 'a', body: '1' }] });
+  const kept = { batchItemFailures: [{ itemIdentifier: 'a' }] };
+  expect(await app.invoke('Audit', batch)).toEqual(kept);
+
+  app.save('hold', '');
+  app.save('audit.ts', audit(2));
+  await expect.poll(app.isHeld).toBe(true);
+  expect(await app.invoke('Audit')).toMatchObject({ version: 2 });
+  expect(await app.invoke('Audit', batch)).toEqual(kept);
+  await app.says(/Audit .*answered without batchItemFailures/);
+  const saved = await app.invoke('Audit');
+  app.release();
+  await app.says(/Reloaded\./);
+  expect(await app.invoke('Audit')).toEqual(saved);
+  await app.stop();
+});
+
+test("a consumer runs a package's new code after the synth", async () => {
+  const stack = appOf("service().addConsumer('Audit', { source: 'shop', entry: 'audit.ts' })");
+  const app = await laptop({
+    'app.mjs': stack,
+    'audit.ts': "import rate from './node_modules/rate.mjs'; export const handler = async () => rate;",
+    'node_modules/rate.mjs': 'export default 1;',
+  });
+  expect(await app.invoke('Audit')).toBe(1);
+  app.save('node_modules/rate.mjs', 'export default 2;');
+  app.save('app.mjs', `${stack}\n`);
+  await app.says(/Reloaded\./);
+  expect(await app.invoke('Audit')).toBe(2);
+  await app.stop();
+});
+
 test("a saved module outside a function's bundle runs after the synth", async () => {
   const app = await laptop({
     'app.mjs': appOf(`fn(stack, 'Api', 'api.ts', { externalModules: ['*/layer.mjs'] })
