@@ -243,7 +243,6 @@ describe('relaybox_add as the first statement of an implicit transaction, as JDB
 
 test("relaybox_add ends its caller's batch at a lock timeout", async () => {
   const [id] = await db.add([message()]);
-  // The procedure reads only the primary key's index, in which an edit of the payload locks nothing.
   await tx().query('DELETE FROM OutboxMessages', []);
   const waiter = await db.begin();
   const batch = `SET LOCK_TIMEOUT 0; EXEC relaybox_add N'orders', N'a', N'1', @id = @p1; EXEC relaybox_add N'orders', N'b', N'1';`;

@@ -70,3 +70,15 @@ test("after a rollback, the last release's migration and doctor leave today's ro
   expect(await routineTexts(pool)).toEqual(before);
   await callRoutines(old, pool);
 });
+
+test("after a rollback, the last release's commands show and requeue a message whose id was taken", async () => {
+  const { pool } = await useDatabase();
+  await today.cli('migrate');
+  const id = randomUUID();
+  for (const type of ['placed', 'paid'])
+    await pool.query("SELECT relaybox_add('orders', $1, '1', $2)", [type, id]);
+
+  expect(await old.cli('failed', '--outbox', '--json')).toContain(`its id ${id} belongs to`);
+  await old.cli('requeue', '--all', '--outbox', '--type', 'paid', '--yes');
+  expect((await pool.query('SELECT state FROM outbox_messages')).rows).toEqual([{ state: 0 }, { state: 0 }]);
+});

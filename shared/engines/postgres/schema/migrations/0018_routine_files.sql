@@ -1,6 +1,6 @@
 -- Each step installs the file of its name from routines/. The digest is of that routine's code.
 
--- step: relaybox_add, routine af6e2987
+-- step: relaybox_add, routine 6357beb6
 
 -- step: relaybox_cancel, routine 17bcb72e
 

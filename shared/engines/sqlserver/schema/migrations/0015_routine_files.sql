@@ -1,6 +1,6 @@
 -- Each step installs the file of its name from routines/. The digest is of that routine's code.
 
--- step: relaybox_add, routine 64f76477
+-- step: relaybox_add, routine 21a86eb7
 
 -- step: relaybox_cancel, routine a4f1bcb7
 

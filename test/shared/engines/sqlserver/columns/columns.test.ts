@@ -25,8 +25,8 @@ const leftOut = new Map<string, Record<string, string>>([
     {
       add: ofNewOutboxRow,
       'producer add': ofNewOutboxRow,
-      relaybox_add: `${ofNewOutboxRow} Sequence`,
-      requeue: `${ofNewOutboxRow} NextAttemptAtUtc RetryCount State Parked`,
+      relaybox_add: 'LockedUntilUtc BlocksKey ErasedAtUtc Sequence',
+      requeue: `${ofNewOutboxRow} RetryCount State Parked`,
     },
   ],
   [

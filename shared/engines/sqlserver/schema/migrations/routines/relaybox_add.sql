@@ -1,4 +1,6 @@
 -- `outbox.add` for triggers and other languages. @added_id is the message's id, or null if the outbox already has it.
+-- A message whose id belongs to another type or destination is stored as Failed. An error would fail every write of a trigger
+-- that has only renamed its type.
 -- The texts are NVARCHAR(MAX), because a shorter parameter would silently cut them.
 -- Every procedure stops at its first error. A lock timeout ends only its own statement, so it would run on otherwise.
 CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_add]
@@ -18,6 +20,7 @@ BEGIN
   END;
   IF @@TRANCOUNT = 0 THROW 51201, N'relaybox_add needs a transaction. Call it between BEGIN TRANSACTION and COMMIT, or in a trigger', 1;
   DECLARE @now DATETIMEOFFSET = TODATETIMEOFFSET(SYSUTCDATETIME(), 0), @problem NVARCHAR(400), @name NVARCHAR(255), @got INT;
+  DECLARE @stored_destination NVARCHAR(MAX), @stored_type NVARCHAR(MAX), @failure NVARCHAR(MAX), @digest CHAR(64);
   -- Brokers count UTF-8, which can take three bytes for a code unit. The relay checks the exact size.
   SET @problem = CASE
     WHEN ISNULL(DATALENGTH(@destination), 0) NOT BETWEEN 2 AND 600 OR @destination COLLATE {{binary}} LIKE N'%[^-A-Za-z0-9._]%'
@@ -56,17 +59,38 @@ BEGIN
       EXEC @got = sys.sp_getapplock @Resource = @name, @LockMode = 'Exclusive', @LockOwner = 'Transaction';
       IF @got = -3 THROW 51205, N'Relaybox: deadlock with another transaction that adds the same id or key. Roll back and try again', 1;
       IF @got < 0 THROW 51202, N'Relaybox: timed out waiting for another transaction that adds the same id or key', 1;
+      SELECT @stored_destination = o.[Destination], @stored_type = o.[MessageType]
+      FROM {{outbox}} AS o WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE o.[Id] = @id;
+    END;
+    IF @stored_type IS NOT NULL
+    BEGIN
+      -- Even a binary collation ignores trailing spaces, so the lengths are compared too.
+      IF @stored_destination COLLATE {{binary}} = @destination AND DATALENGTH(@stored_destination) = DATALENGTH(@destination)
+        AND @stored_type COLLATE {{binary}} = @message_type AND DATALENGTH(@stored_type) = DATALENGTH(@message_type) RETURN;
+      DECLARE @taken NVARCHAR(36) = LOWER(CONVERT(NVARCHAR(36), @id));
+      SET @failure = CONCAT(N'The message was not sent: its id ', @taken, N' belongs to a message of the type ', @stored_type, N' for ',
+        @stored_destination, N'. Give each type and destination its own ids. ',
+        N'Requeue this message if it is a new one, and discard it if it is a repeat. It now has another id, and no partition key');
+      -- The id is derived, so a repeat stores no second row. Only the last part can contain a space.
+      SET @digest = CONVERT(CHAR(64), HASHBYTES('SHA2_256', CONCAT(@taken, N' ', @destination, N' ', @message_type)), 2);
+      -- A version 8 UUID: the first 8 is its version, and the second its variant.
+      SET @id = CONVERT(UNIQUEIDENTIFIER, CONCAT(SUBSTRING(@digest, 1, 8), '-', SUBSTRING(@digest, 9, 4), '-8', SUBSTRING(@digest, 14, 3),
+        '-8', SUBSTRING(@digest, 18, 3), '-', SUBSTRING(@digest, 21, 12)));
+      -- Every call that derives this id holds the lock above, so it needs no lock of its own.
       IF EXISTS (SELECT 1 FROM {{outbox}} AS o WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE o.[Id] = @id) RETURN;
+      -- The row has no key, so a repeat under a renamed type blocks nothing. It keeps its time, for a requeue.
+      SET @partition_key = NULL;
     END;
     SET @id = ISNULL(@id, NEWID());
     IF @delay_seconds > 0 SET @send_at = DATEADD(second, CONVERT(INT, CEILING(@delay_seconds)), @now);
     DECLARE @bucket TINYINT = CONVERT(TINYINT, CHECKSUM(NEWID()) & 63);
     SELECT @bucket = {{key_bucket}} FROM (SELECT @partition_key AS [PartitionKey]) AS g WHERE g.[PartitionKey] IS NOT NULL;
     INSERT INTO {{outbox}} ([Id], [Destination], [MessageType], [Payload], [Headers], [CorrelationId], [PartitionKey],
-      [CreatedAtUtc], [NextAttemptAtUtc], [RetryCount], [MaxRetries], [State], [Parked], [Bucket])
+      [CreatedAtUtc], [NextAttemptAtUtc], [RetryCount], [MaxRetries], [Parked], [Bucket], [State], [ProcessedAtUtc], [LastError])
     VALUES (@id, @destination, @message_type, @payload, @headers, @correlation_id, @partition_key,
-      @now, IIF(@send_at > @now, SWITCHOFFSET(@send_at, '+00:00'), NULL), 0, ISNULL(@max_retries, 2147483647), 0, 0, @bucket);
-    SET @added_id = @id;
+      @now, IIF(@send_at > @now, SWITCHOFFSET(@send_at, '+00:00'), NULL), 0, ISNULL(@max_retries, 2147483647), 0, @bucket,
+      IIF(@failure IS NULL, 0, 3), IIF(@failure IS NULL, NULL, @now), @failure);
+    IF @failure IS NULL SET @added_id = @id;
   END TRY
   BEGIN CATCH
     THROW;
