@@ -17,9 +17,12 @@ export const USE_KEY = ['kms:GenerateDataKey', 'kms:Decrypt'];
 
 export const EVENTS = 'events.amazonaws.com';
 
+/** The types of a queue's policies, and the property that names the queue. */
+export const QUEUE_POLICIES = { 'SQS::QueuePolicy': 'Queues', 'SQS::QueueInlinePolicy': 'Queue' };
+
 /** Where each kind of resource keeps its policies: their type, and the property that names the resource. */
 const ATTACHED: Readonly<Record<string, Record<string, string>>> = {
-  'SQS::Queue': { 'SQS::QueuePolicy': 'Queues', 'SQS::QueueInlinePolicy': 'Queue' },
+  'SQS::Queue': QUEUE_POLICIES,
   'SNS::Topic': { 'SNS::TopicPolicy': 'Topics', 'SNS::TopicInlinePolicy': 'TopicArn' },
   'Events::EventBus': { 'Events::EventBusPolicy': 'EventBusName' },
 };
@@ -112,7 +115,7 @@ function isAccountOf(construct: IConstruct, account: string): boolean | undefine
   return /^\d+$/.test(own + account) ? false : undefined;
 }
 
-function covers(pattern: string, action: string): boolean {
+export function covers(pattern: string, action: string): boolean {
   return pattern.endsWith('*') ? action.startsWith(pattern.slice(0, -1)) : pattern === action;
 }
 

@@ -6,6 +6,7 @@ export interface Outcome {
   readonly importMs: number;
   readonly result?: unknown;
   readonly error?: string;
+  readonly stdout: string;
   readonly stderr: string;
 }
 
@@ -74,7 +75,7 @@ export function invokeBare({
     child.on('close', () => {
       const line = output.split('\n').find((text) => text.startsWith('OUTCOME '));
       if (line === undefined) reject(new Error(`${bundle} answered nothing: ${errors || output}`));
-      else resolve({ ...JSON.parse(line.slice('OUTCOME '.length)), stderr: errors });
+      else resolve({ ...JSON.parse(line.slice('OUTCOME '.length)), stdout: output, stderr: errors });
     });
   });
 }

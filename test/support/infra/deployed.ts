@@ -10,14 +10,14 @@ import { type LocalSqs, localAws, startSqs } from '../../../local/stand-ins/sqs.
 import { LONG_MS } from '../patience.ts';
 import { master } from '../rds-like.ts';
 import { serveSecrets } from '../secrets-manager.ts';
-import { invokeBare } from './bare-process.ts';
+import { invokeBare, type Outcome } from './bare-process.ts';
 
 export interface Deployed {
   readonly sqs: LocalSqs;
   /** Runs the triggers, each on this version of its function. Rejects with the first error. */
   migrate(version: number): Promise<void>;
   /** Invokes the function with this logical id, without its hash. */
-  invoke(name: string, event?: unknown): Promise<void>;
+  invoke(name: string, event?: unknown): Promise<Outcome>;
 }
 
 /** Creates the queues and the secrets of the assembly's stack. The server takes the place of its cluster. */
@@ -43,14 +43,15 @@ export async function deployed(
     NODE_EXTRA_CA_CERTS: server.caFile,
   };
 
-  async function invoke(name: string, event: unknown = {}, version = '$LATEST'): Promise<void> {
+  async function invoke(name: string, event: unknown = {}, version = '$LATEST'): Promise<Outcome> {
     const { Code, Environment }: FunctionProperties = Object(named(name).properties);
     const bundle = String(stack.assets.get(String(Code.S3Key)));
     const alone = mkdtempSync(join(tmpdir(), 'relaybox-function-'));
     onTestFinished(() => rmSync(alone, { recursive: true, force: true }));
     const env = { ...Environment?.Variables, ...ofLambda, AWS_LAMBDA_FUNCTION_VERSION: version };
-    const { error } = await invokeBare({ bundle, alone, event, env, remainingMs: LONG_MS });
-    if (error) throw new Error(`${name}: ${error}`);
+    const outcome = await invokeBare({ bundle, alone, event, env, remainingMs: LONG_MS });
+    if (outcome.error) throw new Error(`${name}: ${outcome.error}`);
+    return outcome;
   }
 
   async function migrate(version: number): Promise<void> {

@@ -6,6 +6,7 @@ import { reread } from '../../../../shared/inbox/sqs/reread.ts';
 import { sqsConsumerFor } from '../../../../shared/lambda/functions/sqs-consumer.ts';
 import type { Mapping } from '../../../../shared/message/envelope/mapping.ts';
 import type { SqsRecord } from '../../../../shared/message/envelope/record.ts';
+import { snsEvent, sqsEvent } from '../../../../shared/testing/index.ts';
 import { lambdaEngine } from '../../../support/engine/lambda.ts';
 import { receivingFunctions, recordOf } from '../../../support/engine/receiving.ts';
 import { LONG_MS } from '../../../support/patience.ts';
@@ -82,6 +83,42 @@ describe('a type that the inbox does not list', () => {
     await reread(listing('placed', 'refund'));
     await store([refund], listing('placed', 'refund'));
     expect(idsOf(await handle('refund'))).toEqual(['1']);
+  });
+
+  describe('on a queue that no topic or bus feeds', () => {
+    const direct = (...types: string[]) => ({ ...listing(...types), fedDirectly: true });
+    const viewed = { messageType: 'viewed', payload: {} };
+
+    test("is kept if it is a relay's, and runs once after a listing, although it was sent twice", async () => {
+      const id = crypto.randomUUID();
+      const twice = [1, 2].map(() => ({
+        ...sqsEvent({ ...viewed, id }).Records[0],
+        messageId: crypto.randomUUID(),
+      }));
+      await store(twice, direct('placed'));
+      await requeue();
+      await reread(direct('placed'));
+      expect(await stored()).toEqual(['relaybox.unreadable 3', 'relaybox.unreadable 3']);
+
+      await requeue();
+      await reread(direct('placed', 'viewed'));
+      expect(idsOf(await handle('viewed'))).toEqual([id]);
+    });
+
+    test("is dropped if it is another program's, or comes in a notification", async () => {
+      await store([cloudEvent({ type: 'viewed' }), ...snsEvent(viewed).Records], direct('placed'));
+      expect(await stored()).toEqual([]);
+    });
+
+    test('is dropped if a mapping drops it', async () => {
+      await store(sqsEvent(viewed).Records, { ...direct('placed'), mapping: () => 'drop' });
+      expect(await stored()).toEqual([]);
+    });
+
+    test('is still dropped by an sqsConsumer, whose list exists for that', async () => {
+      const options = { messageTypes: ['placed'], settings: { ...settings, inboxFeed: 'direct' } } as const;
+      expect(await consume(sqsEvent(viewed), options)).toMatchObject({ seen: [], failed: [] });
+    });
   });
 
   test("keeps the whole record if a mapping makes it one of the record's messages", async () => {
