@@ -1,7 +1,7 @@
 import { Duration, RemovalPolicy } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { Code, Function as Lambda, Runtime } from 'aws-cdk-lib/aws-lambda';
-import type { IQueue } from 'aws-cdk-lib/aws-sqs';
+import { type IQueue, Queue, type QueueProps } from 'aws-cdk-lib/aws-sqs';
 import { describe, expect, test } from 'vitest';
 import { type Parts, part, queue, relayboxIn } from '../../support/infra/checked-app.ts';
 import { databaseIn } from '../../support/infra/findings.ts';
@@ -14,9 +14,9 @@ describe.each<[string, Reader]>([
   ['an inbox', (parts, options) => relayboxIn(parts, { inboxes: [{ source: 'shop', ...options }] })],
   ['a consumer', (parts, options) => relayboxIn(parts).addConsumer('Audit', { code, ...options })],
 ])("the app's queue that %s reads, and its dead-letter queue,", (_, read) => {
-  function policies(options: { removalPolicy?: RemovalPolicy }): string[] {
+  function policies(options: { removalPolicy?: RemovalPolicy }, create = queue): string[] {
     const parts = part();
-    read(parts, { queue: queue(parts), ...options });
+    read(parts, { queue: create(parts), ...options });
     return Object.entries(Template.fromStack(parts.stack).findResources('AWS::SQS::Queue'))
       .filter(([id]) => !id.startsWith('Relaybox'))
       .flatMap(([, each]) => [each['DeletionPolicy'], each['UpdateReplacePolicy']]);
@@ -24,6 +24,29 @@ describe.each<[string, Reader]>([
 
   test('keep their messages if they are renamed', () => {
     expect(policies({})).toEqual(Array(4).fill('Retain'));
+  });
+
+  const named = (props: QueueProps) => (parts: Parts) => {
+    const retentionPeriod = Duration.days(14);
+    const dead = new Queue(parts.stack, 'Dead', { ...props, queueName: 'orders-dead', retentionPeriod });
+    const deadLetterQueue = { queue: dead, maxReceiveCount: 961 };
+    const visibilityTimeout = Duration.minutes(3);
+    return new Queue(parts.stack, 'Orders', {
+      ...props,
+      queueName: 'orders',
+      visibilityTimeout,
+      deadLetterQueue,
+    });
+  };
+
+  test('free their names if the deployment that creates them rolls back', () => {
+    expect(policies({}, named({}))).toEqual(Array(2).fill(['RetainExceptOnCreate', 'Retain']).flat());
+  });
+
+  test('stay even then if the app retains them', () => {
+    const retain = { removalPolicy: RemovalPolicy.RETAIN };
+    expect(policies({}, named(retain))).toEqual(Array(4).fill('Retain'));
+    expect(policies(retain, named({}))).toEqual(Array(4).fill('Retain'));
   });
 
   test('are deleted if removalPolicy says so', () => {
