@@ -82,7 +82,12 @@ describe('a stack that uses most options', () => {
   test.each(['Relay', 'Ingest', 'Maintain', 'Migration', 'Both'])(
     '%s gets only variables that the runtime reads',
     (name) => {
-      const ofMigration = ['RELAYBOX_LOGINS', 'RELAYBOX_FORMER_SCHEMA', 'RELAYBOX_UNORDERED'];
+      const ofMigration = [
+        'RELAYBOX_LOGINS',
+        'RELAYBOX_AT_DEPLOY',
+        'RELAYBOX_FORMER_SCHEMA',
+        'RELAYBOX_UNORDERED',
+      ];
       const known = [...Object.keys(variables), 'RELAYBOX_DESTINATION_LIMITS', ...ofMigration];
       expect(
         Object.keys(of(name)).filter((key) => key.startsWith('RELAYBOX_') && !known.includes(key)),

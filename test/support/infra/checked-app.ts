@@ -20,8 +20,8 @@ export interface Parts {
 }
 
 /** A stack with a VPC that has a NAT, and a database of t4g.micro's size. */
-export function part(): Parts {
-  const stack = new Stack(new App(), 'App');
+export function part(context: Record<string, string> = {}): Parts {
+  const stack = new Stack(new App({ context }), 'App');
   const vpc = new ec2.Vpc(stack, 'Vpc', { natGateways: 1, maxAzs: 2 }) as ec2.IVpc;
   const secret = new secrets.Secret(stack, 'Secret') as secrets.ISecret;
   const database = Database.fromSecret(secret, {

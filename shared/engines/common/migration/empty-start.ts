@@ -9,7 +9,9 @@ export interface Expectation {
   readonly installed: readonly string[];
   /** The caller named no schema, so `schema` is the engine's default. */
   readonly schemaByDefault: boolean;
-  /** This is a stack's later deployment, so its tables should exist. */
+  /** The caller accepts empty tables in the place of missing ones. */
+  readonly startEmpty?: boolean | undefined;
+  /** The stack was deployed before, so its tables should exist. */
   readonly deployedBefore?: boolean;
   /** A stack that names no schema may have its tables in this one. */
   readonly formerSchema?: string | undefined;
@@ -17,14 +19,11 @@ export interface Expectation {
 
 /** Why a migration must not go on unasked. Undefined if it finds its tables, or is their first. */
 export function whyNotHere(expected: Expectation): string | undefined {
-  const { schema, installed, schemaByDefault, deployedBefore, formerSchema } = expected;
-  if (formerSchema !== undefined && installed.includes(formerSchema)) {
-    return stop(
-      schema,
-      `This stack names no schema, so it would use ${schema}, but the schema ${formerSchema} has Relaybox's tables. If they are this service's, set tables: { schema: '${formerSchema}' }. If they are another service's, set tables: { schema: '${schema}' }, or any name that no other service has.`,
-    );
-  }
-  if (installed.includes(schema)) return undefined;
+  const { schema, installed, schemaByDefault, startEmpty, deployedBefore, formerSchema } = expected;
+  // Only the user knows whose tables they are. `startEmpty` is no answer, because `schema` may be another service's.
+  if (formerSchema !== undefined && installed.includes(formerSchema))
+    return `The migration has stopped. This stack names no schema, so it would use ${schema}, but the schema ${formerSchema} has Relaybox's tables. If they are this service's, set tables: { schema: '${formerSchema}' }. If they are another service's, set tables: { schema: '${schema}' }. For a new service, choose a name that no other service has.`;
+  if (startEmpty || installed.includes(schema)) return undefined;
   const others = installed.join(', ');
   if (deployedBefore) {
     const elsewhere =
@@ -33,6 +32,7 @@ export function whyNotHere(expected: Expectation): string | undefined {
     return stop(
       schema,
       `This stack was deployed before, but Relaybox is not installed in the schema ${schema}.${elsewhere} If the server or the database was replaced, undo that. If the tables were dropped, restore them.`,
+      STUCK_STACK,
     );
   }
   if (!schemaByDefault || installed.length === 0) return undefined;
@@ -47,11 +47,14 @@ export function lostTables(schema: string, missing: readonly string[]): string {
   );
 }
 
-function stop(schema: string, reason: string): string {
+/** The record that tells a rollback from a deployment is lost with the schema. */
+const STUCK_STACK = 'If a stack is left in UPDATE_ROLLBACK_FAILED, fix the cause and run "cdk rollback".';
+
+function stop(schema: string, reason: string, ...more: string[]): string {
   return [
     `The migration has stopped. ${reason}`,
     `To start with empty tables instead, deploy once with migration: { startEmpty: true }, or run "relaybox migrate --start-empty --schema ${shellQuote(schema)}".`,
     'The stored messages then never run, and their duplicates are handled again.',
-    'If a stack is left in UPDATE_ROLLBACK_FAILED, fix the cause and run "cdk rollback".',
+    ...more,
   ].join(' ');
 }

@@ -14,8 +14,8 @@ export interface KeySearch {
 const MAX_ROWS = 500_000;
 
 /**
- * Each destination is searched until it has passed once. From then on, a key can come only from SQL, and stopping for
- * that would also stop the rollback.
+ * Each destination is searched until it has passed once. From then on, a key can come only from SQL, which is no reason
+ * to stop a deployment.
  */
 export async function refuseStoredKeys(
   search: KeySearch,

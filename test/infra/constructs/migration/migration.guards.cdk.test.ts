@@ -42,6 +42,15 @@ test('startEmpty reaches the migration, and the synth says to remove it', () => 
   expect(synthProblems(parts)).toContain('Remove it after this deployment');
 });
 
+test.each([
+  ['a deployment', {}, {}, 'true'],
+  ['a command', { atDeploy: false }, {}, undefined],
+  ['a rule of an emulator', {}, { 'relaybox:emulator': 'true' }, undefined],
+])('the migration knows whether %s has installed the tables', (_, migration, context, expected) => {
+  const relaybox = relayboxIn(part(context), { migration, tables: { schema: 'shop' } });
+  expect(variablesOf(relaybox.migration.function)['RELAYBOX_AT_DEPLOY']).toBe(expected);
+});
+
 test("the function before a first addMigration knows the version of the stack's own", () => {
   const parts = part();
   const relaybox = relayboxIn(parts);
