@@ -140,7 +140,7 @@ function codeOf(properties: Properties, { folder }: Template): Code {
   return { folder: asset, handler: Handler, variables: Environment?.Variables ?? {} };
 }
 
-/** Every attribute of a resource is its physical id here. Other values become text, as they do for a custom resource. */
+/** Every attribute of a resource but a version's number is its physical id here. Other values become text, as they do for a custom resource. */
 async function resolved(value: unknown, physicalId: (id: string) => Promise<string>): Promise<unknown> {
   if (typeof value !== 'object' || value === null) return String(value);
   const entries: [string, unknown][] = [];
@@ -148,6 +148,7 @@ async function resolved(value: unknown, physicalId: (id: string) => Promise<stri
   if (Array.isArray(value)) return entries.map(([, inner]) => inner);
   const object = Object(Object.fromEntries(entries));
   const target = object.Ref ?? object['Fn::GetAtt']?.[0];
+  if (object['Fn::GetAtt']?.[1] === 'Version') return (await physicalId(target)).split(':').at(-1);
   if (target) return await physicalId(target);
   if (object['Fn::ImportValue']) return `arn:aws:test:::${object['Fn::ImportValue']}`;
   return object['Fn::Join'] ? object['Fn::Join'][1].join(object['Fn::Join'][0]) : object;

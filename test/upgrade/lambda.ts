@@ -1,5 +1,5 @@
 /** Stand-ins on loopback for Lambda's Invoke, Secrets Manager and a custom resource's response URL. */
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -27,17 +27,31 @@ export interface Reply {
 /** CloudFormation refuses a longer reply. */
 const REPLY_BYTES = 4096;
 
-/** Runs a handler once. The CDK's provider always replies to port 443, so its seam for tests gets our port. */
+/** Loads a handler. The CDK's provider always replies to port 443, so its seam for tests gets our port. */
 const RUNTIME = `
-const [file, name, json] = process.argv.slice(1);
-const [event, end] = [JSON.parse(json), Date.now() + 150_000];
+const [file, name, json, identity] = process.argv.slice(1);
+const event = JSON.parse(json);
 const code = file.endsWith('.js') ? require(file) : import(require('node:url').pathToFileURL(file));
 if (code.external)
   code.external.sendHttpRequest = ({ method }, body) => fetch(event.ResponseURL, { method, body });
-Promise.resolve(code)
-  .then((module) => module[name](event, { awsRequestId: 'test', getRemainingTimeInMillis: () => end - Date.now() }))
-  .then((answer) => ({ answer }), (error) => ({ error: error.message }))
-  .then((result) => process.stdout.write('\\n' + JSON.stringify(result), () => process.exit(0)));`;
+const invoke = (end = Date.now() + 150_000) => Promise.resolve(code)
+  .then((module) => module[name](event, { ...JSON.parse(identity), getRemainingTimeInMillis: () => end - Date.now() }))
+  .then((answer) => ({ answer }), (error) => ({ error: error.message }));`;
+
+const ONCE = `${RUNTIME}
+invoke().then((result) => process.stdout.write('\\n' + JSON.stringify(result), () => process.exit(0)));`;
+
+/** One warm instance, which ends when its parent disconnects. */
+const AGAIN_AND_AGAIN = `${RUNTIME}
+process.on('message', () => invoke().then((result) => process.send(result))).on('disconnect', () => process.exit(0));`;
+
+/** A function's instance under steady traffic. */
+export interface Busy {
+  /** Each invocation's answer or error so far. */
+  readonly results: readonly { answer?: unknown; error?: string }[];
+  /** Resolves after the invocation that is under way. */
+  stop(): Promise<void>;
+}
 
 export class Lambda {
   readonly functions = new Map<string, Code>();
@@ -45,7 +59,7 @@ export class Lambda {
   readonly #replies: string[] = [];
   #environment: Record<string, string | undefined> = {};
   #responseUrl = '';
-  #versions = 0;
+  readonly #versions = new Map<string, number>();
   readonly #address: object | undefined;
 
   /** @param address takes the place of the database that the functions' settings name */
@@ -80,25 +94,49 @@ export class Lambda {
 
   /** Freezes a function's code and variables, and answers the version's ARN. */
   publish(arn: string): string {
-    const version = `${arn}:${++this.#versions}`;
+    this.#versions.set(arn, (this.#versions.get(arn) ?? 0) + 1);
+    const version = `${arn}:${this.#versions.get(arn)}`;
     this.functions.set(version, this.#code(arn));
     return version;
   }
 
   async invoke(arn: string, event: unknown): Promise<unknown> {
-    const { folder, handler, variables } = this.#code(arn);
-    const [module = '', name = ''] = handler.split('.');
-    const file = join(folder, module === 'index' ? 'index.mjs' : `${module}.js`);
-    const { stdout } = await promisify(execFile)(
-      process.execPath,
-      ['-e', RUNTIME, file, name, JSON.stringify(event)],
-      {
-        env: { ...this.#relocated(variables), ...this.#environment },
-      },
-    );
+    const { args, env } = this.#command(ONCE, arn, event);
+    const { stdout } = await promisify(execFile)(process.execPath, args, { env });
     const { answer, error } = JSON.parse(stdout.split('\n').at(-1) ?? '');
     if (error !== undefined) throw new Error(error);
     return answer;
+  }
+
+  /** Invokes a function's present code without a break, also after a deployment has replaced it. */
+  keepBusy(arn: string, event: unknown): Busy {
+    const { args, env } = this.#command(AGAIN_AND_AGAIN, arn, event);
+    const instance = spawn(process.execPath, args, { env, stdio: ['ignore', 'ignore', 'ignore', 'ipc'] });
+    const [results, ended] = [[] as Busy['results'][number][], once(instance, 'exit')];
+    let stopped = false;
+    instance.on('message', (result: Busy['results'][number]) => {
+      results.push(result);
+      setTimeout(() => (stopped ? instance.disconnect() : instance.send('next')), 5);
+    });
+    instance.send('next');
+    const stop = async () => {
+      stopped = true;
+      await ended;
+    };
+    onTestFinished(stop);
+    return { results, stop };
+  }
+
+  #command(script: string, arn: string, event: unknown) {
+    const { folder, handler, variables } = this.#code(arn);
+    const [module = '', name = ''] = handler.split('.');
+    const file = join(folder, module === 'index' ? 'index.mjs' : `${module}.js`);
+    const [functionName, functionVersion = '$LATEST'] = arn.split(':').slice(5);
+    const identity = { awsRequestId: 'test', functionName, functionVersion };
+    return {
+      args: ['-e', script, file, name, JSON.stringify(event), JSON.stringify(identity)],
+      env: { ...this.#relocated(variables), ...this.#environment },
+    };
   }
 
   /** Sends a custom resource's provider an event, and answers what it put to the response URL. */
