@@ -16,6 +16,8 @@ const SETS_LOCK_TIMEOUT =
   /(?:set(?:local|session)?lock_timeout(?:=|to)|set_config\(lock_timeout,)(?!default)([\d.]*)(ms|s|min|h|d)?/gi;
 const COMMITS = /(?:;|begin|then|else|loop)commit(?:andchain)?;/;
 
+export const REVOKES = /\brevoke\b/i;
+
 /** A longer statement is data, unless it is a block. The words in its strings could fill the function's memory. */
 const MAX_CODE_LENGTH = 1_000_000;
 
@@ -44,7 +46,7 @@ export async function innerCodeOf(send: Send, sql: string, context = ''): Promis
   return {
     lockMs: Math.max(0, ...(literal.length > 0 ? literal : settings)),
     commits: texts.some((text) => COMMITS.test(text)),
-    revokes: sources.some((source) => /\brevoke\b/i.test(source)),
+    revokes: sources.some((source) => REVOKES.test(source)),
   };
 }
 
