@@ -1,10 +1,17 @@
-import { aws_ec2 as ec2, aws_rds as rds, type Stack, type aws_secretsmanager as secrets } from 'aws-cdk-lib';
+import {
+  aws_ec2 as ec2,
+  Lazy,
+  aws_rds as rds,
+  type Stack,
+  type aws_secretsmanager as secrets,
+} from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { describe, expect, test } from 'vitest';
 import { variablesOf } from '../../../../infra/constructs/environment.ts';
 import { Database, Engine, Relaybox, type RelayboxProps } from '../../../../infra/index.ts';
 import { databaseIn, newStack } from '../../../support/infra/findings.ts';
 import { inline } from '../../../support/infra/inline.ts';
+import { projectFolder } from '../../../support/project-folder.ts';
 
 function server() {
   const stack = newStack();
@@ -96,5 +103,50 @@ describe.each([
     expect(() =>
       relayboxOn(stack, databaseIn(stack, { engine }), { migration: { atDeploy: false } }),
     ).toThrow(`tables: { schema: '${former}' }`);
+  });
+});
+
+describe('the function of a folder', () => {
+  /** The rights that it commits with each file. The functions come after `addMigration`, as in the README. */
+  function rightsOf(logins: RelayboxProps['logins'], options: object = {}): unknown {
+    const stack = newStack();
+    const relaybox = relayboxOn(stack, databaseIn(stack, options), { logins });
+    const fn = relaybox.addMigration('Tables', { folder: projectFolder({ '1.sql': 'SELECT' }) });
+    relaybox.addHandler('Paid', { messageType: 'paid', code: inline });
+    relaybox.addProducer('Api', { code: inline, expectedConcurrency: 1 });
+    const variable = stack.resolve(variablesOf(fn)['RELAYBOX_RIGHTS']);
+    return variable && JSON.parse(variable);
+  }
+  const LISTED = { prefix: 'shop', tables: ['orders'] };
+  const lazy = (value: string) => Lazy.string({ produce: () => value });
+
+  test('grants public to the logins that run your code', () => {
+    const users = ['producer', 'handler'].map((kind) => expect.stringMatching(`^relaybox_\\w{8}_${kind}$`));
+    expect(rightsOf(true)).toEqual({ users, publicTables: true });
+  });
+
+  test.each<[string, RelayboxProps['logins'], object]>([
+    ['a list', LISTED, {}],
+    ['tokens', { prefix: lazy('shop'), tables: [lazy('orders')] }, {}],
+    ['a list that is a token', { ...LISTED, tables: Lazy.list({ produce: () => ['orders'] }) }, {}],
+    ['IAM logins', { ...LISTED, iam: true }, { resourceId: 'db-ABC' }],
+    [
+      "a pooler's suffix",
+      LISTED,
+      {
+        hostname: 'aws-0-eu-west-1.pooler.supabase.com',
+        migrationHostname: `db.${'a'.repeat(20)}.supabase.co`,
+        tls: false,
+      },
+    ],
+  ])("knows the roles' names and the tables, with %s", (_, logins, options) => {
+    expect(rightsOf(logins, options)).toEqual({
+      users: ['shop_producer', 'shop_handler'],
+      tables: ['orders'],
+    });
+  });
+
+  test.each([false, { roles: ['app'] }])('grants nothing with logins: %j', (logins) => {
+    expect(rightsOf(logins)).toBeUndefined();
   });
 });
