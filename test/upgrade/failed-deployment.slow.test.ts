@@ -129,9 +129,9 @@ test.each<[string, Failure]>([
   [
     'the logins',
     {
-      cause: ({ colleague }) => run(colleague, 'CREATE TABLE scratch (id int)'),
+      cause: ({ colleague }) => run(colleague, 'CREATE TABLE scratch (id serial)'),
       reason: /may not grant .*scratch/,
-      repair: ({ colleague }, reason) => run(colleague, /GRANT .*?;/.exec(reason)?.[0] ?? 'no advice'),
+      repair: ({ colleague }, reason) => run(colleague, /GRANT .*;/.exec(reason)?.[0] ?? 'no advice'),
     },
   ],
   [

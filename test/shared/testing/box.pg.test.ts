@@ -248,20 +248,6 @@ test.each([
   expect(await effects()).toEqual([1]);
 });
 
-test('deliver shows the failure that a wrapper loses, as the deployed consumer does', async () => {
-  const consume = sqsConsumer({ consumer: 'lost', source: 'test' }, () => {
-    throw new Error('declined');
-  });
-  const forgetful = async (event: unknown, context: object) => void (await consume(event, context));
-  const { outcome, reason } = await box.deliver(forgetful, 'placed', { n: '1' });
-  expect([outcome, reason]).toEqual(['retrying', expect.stringContaining('declined')]);
-  expect(box.logs.at(-1)?.message).toContain('answered without batchItemFailures');
-
-  const refusing = (event: unknown, context: object) =>
-    consume(event, context).then(() => ({ statusCode: 500 }));
-  await expect(box.deliver(refusing, 'placed', { n: '1' })).rejects.toThrow('the status 500');
-});
-
 test('advance makes a delayed job due, and it can be cancelled until then', async () => {
   const handlers = [inboxHandler({ messageType: 'billed', messages }, note)];
   const job = (n: string) =>

@@ -55,6 +55,7 @@ function stop(schema: string, reason: string, ...more: string[]): string {
     `The migration has stopped. ${reason}`,
     `To start with empty tables instead, deploy once with migration: { startEmpty: true }, or run "relaybox migrate --start-empty --schema ${shellQuote(schema)}".`,
     'The stored messages then never run, and their duplicates are handled again.',
+    'If the stack has logins, give that command --function <the migrate function>, which also restores their rights.',
     ...more,
   ].join(' ');
 }
