@@ -13,16 +13,12 @@ const ADVICE =
 const NO_LIST = `The function answered without batchItemFailures, so Relaybox reported the failed records to Lambda. ${ADVICE}`;
 const NOT_AWAITED = `The function answered before its records were handled, so Relaybox waited for them. ${ADVICE}`;
 
-/** Writes a line at the level `error`, with the number of records that stay on the queue. */
-type Log = (message: string, fields: { readonly records: number }) => void;
-
 /**
  * Gives Lambda the failures that a handler has lost. An answer with a list of its own stays as it is, and so does one
  * that loses nothing, as when the handler skips a batch.
  */
 export function withKeptRecords<Rest extends unknown[]>(
   handler: (event: unknown, ...rest: Rest) => unknown,
-  log: Log = logToStderr,
 ): (event: unknown, ...rest: Rest) => Promise<unknown> {
   return async (event, ...rest) => {
     // The handler may change the event.
@@ -36,13 +32,15 @@ export function withKeptRecords<Rest extends unknown[]>(
       if (Array.isArray(batchItemFailures)) return answer;
       if (isStatusFrom(400, statusCode)) {
         const problem = `The function answered with the status ${statusCode}, so Relaybox failed the invocation to keep its records on the queue. Remove the code that turns errors into responses, such as middy's http-error-handler.`;
-        log(problem, { records: records.length });
+        logError(problem, records.length);
         throw new Error(problem);
       }
-      const answeredEarly = await finishCalls(batch.calls);
+      const endedBeforeAnswer = batch.calls.filter(({ isRunning }) => !isRunning).length;
+      await waitForCalls(batch.calls);
+      const answeredEarly = batch.calls.length > endedBeforeAnswer;
       const kept = await idsToKeep(records, batch, answeredEarly);
       if (kept.length === 0 && !answeredEarly) return answer;
-      log(answeredEarly ? NOT_AWAITED : NO_LIST, { records: kept.length });
+      logError(answeredEarly ? NOT_AWAITED : NO_LIST, kept.length);
       return { batchItemFailures: kept.map((itemIdentifier) => ({ itemIdentifier })) };
     } finally {
       watchedBatches.delete(batch);
@@ -56,7 +54,7 @@ async function idsToKeep(
   answeredEarly: boolean,
 ): Promise<string[]> {
   const failed = await lastingFailures(calls);
-  // Nothing says which of Lambda's records such a failure stands for.
+  // A throw, or the failure of a record that the application has made up, may concern any of Lambda's records.
   if (failed === undefined || [...failed].some((id) => !ids.has(id))) return [...ids];
 
   const given = new Set(calls.flatMap((call) => call.records.map(({ messageId }) => messageId)));
@@ -74,15 +72,13 @@ async function idsToKeep(
   return kept;
 }
 
-/** Lambda would freeze a call that the handler has not awaited. Returns true if there was one. */
-async function finishCalls(calls: readonly QueueCall[]): Promise<boolean> {
-  const endedInTime = calls.filter(({ isRunning }) => !isRunning).length;
+/** Lambda would freeze a call that the handler has not awaited. */
+async function waitForCalls(calls: readonly QueueCall[]): Promise<void> {
   do {
     await Promise.all(calls.map(({ failed }) => failed));
     // A call may be about to begin, as behind middy's hooks or after the previous one.
     await setImmediate();
   } while (calls.some(({ isRunning }) => isRunning));
-  return calls.length > endedInTime;
 }
 
 /** The ids that failed in their last attempt. Undefined if a call has thrown, and was not repeated. */
@@ -99,7 +95,10 @@ async function lastingFailures(calls: readonly QueueCall[]): Promise<Set<string>
   return lasting;
 }
 
-/** Another consumer's success makes up for no failure. Nor does that of another body, as when a record was split. */
+/**
+ * The records of a call that no later call has tried again. A retry gives the same consumer the same body. The parts of a
+ * split record share its id, but one part's success is no retry of another.
+ */
 function unrepeatedIds({ receiver, records }: QueueCall, later: readonly QueueCall[]): Set<string> {
   const repeated = later.filter((call) => call.receiver === receiver).flatMap((call) => call.records);
   const open = records.filter(
@@ -108,6 +107,7 @@ function unrepeatedIds({ receiver, records }: QueueCall, later: readonly QueueCa
   return new Set(open.map(({ messageId }) => messageId));
 }
 
-function logToStderr(message: string, fields: object): void {
-  process.stderr.write(`${JSON.stringify({ level: 'ERROR', message, ...fields })}\n`);
+/** @param records how many stay on the queue */
+function logError(message: string, records: number): void {
+  process.stderr.write(`${JSON.stringify({ level: 'ERROR', message, records })}\n`);
 }

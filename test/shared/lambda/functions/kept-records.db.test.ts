@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import middy from '@middy/core';
 import type { Context } from 'aws-lambda';
-import { afterAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ingestFor } from '../../../../shared/lambda/functions/ingest.ts';
 import { withKeptRecords } from '../../../../shared/lambda/functions/kept-records.ts';
 import { sqsConsumerFor } from '../../../../shared/lambda/functions/sqs-consumer.ts';
@@ -21,6 +21,11 @@ let flakyHasFailed = false;
 
 beforeEach(async () => {
   lines = [];
+  const stderr = vi.spyOn(process.stderr, 'write').mockImplementation((line) => {
+    if (String(line).includes('"The function answered')) lines.push(JSON.parse(String(line)).message);
+    return true;
+  });
+  onTestFinished(() => stderr.mockRestore());
   handled = [];
   flakyHasFailed = false;
   await db.clear('inbox');
@@ -55,10 +60,7 @@ function record(body: string, group?: string): SqsRecord {
 
 function invoke(handler: Handler, event: unknown): Promise<unknown> {
   const context = { awsRequestId: 'r', getRemainingTimeInMillis: () => LONG_MS } as Context;
-  const wrapped = withKeptRecords(
-    (given) => handler(given as Event, context),
-    (message) => lines.push(message),
-  );
+  const wrapped = withKeptRecords((given) => handler(given as Event, context));
   return wrapped(event);
 }
 
