@@ -71,7 +71,7 @@ BEGIN
       SET @failure = CONCAT(N'The message was not sent: its id ', @taken, N' belongs to a message of the type ', @stored_type, N' for ',
         @stored_destination, N'. Give each type and destination its own ids. ',
         N'Requeue this message if it is a new one, and discard it if it is a repeat. It now has another id, and no partition key');
-      -- The id is derived, so a repeat stores no second row. Only the last part can contain a space.
+      -- The id is derived, so a repeat stores no second row. Spaces keep the parts apart, because only the type can contain one.
       SET @digest = CONVERT(CHAR(64), HASHBYTES('SHA2_256', CONCAT(@taken, N' ', @destination, N' ', @message_type)), 2);
       -- A version 8 UUID: the first 8 is its version, and the second its variant.
       SET @id = CONVERT(UNIQUEIDENTIFIER, CONCAT(SUBSTRING(@digest, 1, 8), '-', SUBSTRING(@digest, 9, 4), '-8', SUBSTRING(@digest, 14, 3),
