@@ -1,4 +1,4 @@
-import { Duration, RemovalPolicy } from 'aws-cdk-lib';
+import { Aws, Duration, Fn, Lazy, RemovalPolicy } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { Code, Function as Lambda, Runtime } from 'aws-cdk-lib/aws-lambda';
 import { type IQueue, Queue, type QueueProps } from 'aws-cdk-lib/aws-sqs';
@@ -32,15 +32,28 @@ describe.each<[string, Reader]>([
     const deadLetterQueue = { queue: dead, maxReceiveCount: 961 };
     const visibilityTimeout = Duration.minutes(3);
     return new Queue(parts.stack, 'Orders', {
-      ...props,
       queueName: 'orders',
+      ...props,
       visibilityTimeout,
       deadLetterQueue,
     });
   };
 
-  test('free their names if the deployment that creates them rolls back', () => {
-    expect(policies({}, named({}))).toEqual(Array(2).fill(['RetainExceptOnCreate', 'Retain']).flat());
+  test.each([
+    ['plain text', 'orders'],
+    ['text with a token', `${Aws.STACK_NAME}-orders`],
+    ['a token', Fn.importValue('name')],
+  ])('free their names if the deployment that creates them rolls back, if a name is %s', (_, queueName) => {
+    const expected = Array(2).fill(['RetainExceptOnCreate', 'Retain']).flat();
+    expect(policies({}, named({ queueName }))).toEqual(expected);
+  });
+
+  test('get a lazy name only at the synth', () => {
+    const parts = part();
+    let stage = 'dev';
+    read(parts, { queue: named({ queueName: Lazy.string({ produce: () => `orders-${stage}` }) })(parts) });
+    stage = 'prod';
+    Template.fromStack(parts.stack).hasResourceProperties('AWS::SQS::Queue', { QueueName: 'orders-prod' });
   });
 
   test('stay even then if the app retains them', () => {
