@@ -34,11 +34,18 @@ async function deployed(variables: Record<string, string> = {}) {
   const logins = { RELAYBOX_LOGINS: '[{"for":["maintain"],"secretArn":"maintain"}]' };
   for (const [name, value] of Object.entries({ ...logins, ...variables })) vi.stubEnv(name, value);
 
-  async function call(version: number | '$LATEST', { event = {}, name = 'migrate', url = db.url } = {}) {
+  async function call(
+    version: number | '$LATEST',
+    { event = {}, name = 'migrate', region = 'eu-west-1' } = {},
+  ) {
     await closeConnections();
     // Without a remaining time, it does not wait for the database.
-    const context = { functionName: name, functionVersion: `${version}` };
-    return await migrateFor(adminEngine)({ settings: settingsAt(url) })(event, context);
+    const context = {
+      functionName: name,
+      functionVersion: `${version}`,
+      invokedFunctionArn: `arn:aws:lambda:${region}:111122223333:function:${name}:${version}`,
+    };
+    return await migrateFor(adminEngine)({ settings: settingsAt(db.url) })(event, context);
   }
   await call(2);
   return { db, sql, login, call };
@@ -97,6 +104,7 @@ describe.each([...BOTH, ...(isPostgres ? POSTGRES : [])])('%s', (_, damage, reas
     await expect(call(2, { event: { command: 'migrate' } })).rejects.toThrow(reason);
     await expect(call('$LATEST')).rejects.toThrow(reason);
     await expect(call(2, { name: 'of-another-stack' })).rejects.toThrow(reason);
+    await expect(call(2, { region: 'us-east-1' })).rejects.toThrow(reason);
   });
 });
 
@@ -119,7 +127,7 @@ test('a rollback to a version with startEmpty replaces no table that was lost si
 
 test('a deployment passes if it cannot be recorded', async () => {
   const { sql, call } = await deployed();
-  await sql(`ALTER TABLE ${VERSIONS} ADD CONSTRAINT closed CHECK (step <> 'passed migrate:3')`);
+  await sql(`ALTER TABLE ${VERSIONS} ADD CONSTRAINT closed CHECK (step NOT LIKE 'passed %:3')`);
   const logged = warnings();
   await call(3);
   expect(logged()).toContain('could not be recorded');
