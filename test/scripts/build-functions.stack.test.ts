@@ -14,7 +14,7 @@ import { subscribedTopic, useLocalCredentials } from '../support/topics.ts';
 
 const KB = 1000;
 /** A little above today's largest bundle, so that a package that slips in fails the test. */
-const LIMITS: Readonly<Record<string, number>> = { postgres: 1065 * KB, sqlserver: 1630 * KB };
+const LIMITS: Readonly<Record<string, number>> = { postgres: 1035 * KB, sqlserver: 1620 * KB };
 
 /** The CDK and development tools, which no bundle may contain. */
 const NOWHERE =
@@ -96,6 +96,15 @@ describe("the functions' bundles", () => {
         name,
       ).toBe(true);
     }
+  });
+
+  it('leave the setup of logins to the migrate function', () => {
+    const setsUpLogins = (bundle: Bundle) =>
+      /LOGIN PASSWORD|CHECK_POLICY/.test(readFileSync(join(bundle.folder, 'index.mjs'), 'utf8'));
+    expect(bundles.filter(setsUpLogins).map(({ name }) => name)).toEqual([
+      'postgres/migrate',
+      'sqlserver/migrate',
+    ]);
   });
 
   it("leave the inbox out of the relay, and the relay and its brokers out of an application's handler", async () => {

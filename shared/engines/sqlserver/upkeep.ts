@@ -1,0 +1,22 @@
+import type { TableOptions } from '../../core/tables.ts';
+import type { Upkeep, UpkeepEngine } from '../common/upkeep.ts';
+import { connect } from './driver/connections.ts';
+import { sqlServerNames } from './names.ts';
+import { sqlServerOperations } from './operations/operations.ts';
+import { sqlServerOutboxStore } from './outbox/store.ts';
+import { checkSchema } from './schema/check.ts';
+
+/** SQL Server for `maintain`. */
+export const sqlServerUpkeep: UpkeepEngine = {
+  name: 'sqlserver',
+  connect: (settings, tables, options) => upkeepOn(connect(settings, options), tables),
+};
+
+export function upkeepOn(source: ReturnType<typeof connect>, tables: TableOptions): Upkeep {
+  const names = sqlServerNames(tables);
+  return {
+    ...sqlServerOperations({ source, tables, leases: sqlServerOutboxStore(source, names) }),
+    check: () => checkSchema(source, names),
+    end: () => source.end(),
+  };
+}
