@@ -28,7 +28,7 @@ export function ownStoreBoxes(
 
   return {
     outbox: { add: noOutbox, cancel: noOutbox },
-    inbox: { add, cancel: noCancel } as BoundInbox,
+    inbox: { add, cancel: noCancel, get: noGet } as BoundInbox,
     additions,
   };
 }
@@ -43,4 +43,8 @@ async function noCancel(): Promise<never> {
   throw new ConfigurationError(
     'inbox.cancel does not work on your own store, which cannot delay an inbox message. Schedule the job in the outbox, and cancel it there.',
   );
+}
+
+async function noGet(): Promise<never> {
+  throw new ConfigurationError("inbox.get does not work on your own store. Read the job's row through tx.");
 }

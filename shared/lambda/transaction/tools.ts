@@ -1,4 +1,5 @@
 /** What the application's code gets from a transaction that Relaybox manages. */
+import type { Get } from '../../inbox/add/status.ts';
 import type { Add } from '../../message/add.ts';
 import type { Catalogue, NewMessageOf } from '../../message/catalogue.ts';
 import type { InboxMessageId, NewInboxMessageOf } from '../../message/inbox-message.ts';
@@ -22,14 +23,15 @@ export interface BoundInbox<Messages extends Catalogue = Catalogue> {
    * Removes a job that is still waiting for its `sendAt` or `delaySeconds`. If this returns `cancelled` and the
    * transaction commits, no handler ever gets the job, and its id can be added again.
    *
-   * With `messageType` and `jobKey`, it removes the job that no worker has claimed, even a due one. To move a job, only
-   * add its `jobKey` again.
+   * With `messageType` and `jobKey`, it removes the job that no worker has claimed, even a due one, and ends the key's
+   * schedule. To move a job, only add its `jobKey` again.
    *
    * A job that has run is `too-late`, also while it waits for a retry or after `NotYet`, and so is a discarded one. It
    * may already have made its call. So let its handler finish, and check your own table before it polls again or adds
    * the next job.
    */
   cancel(message: InboxMessageId<Messages>): Promise<CancelResult>;
+  readonly get: Get<[], Messages>;
 }
 
 /** Both boxes, bound to one transaction. */
