@@ -117,7 +117,7 @@ export function ingesting(it: DefineCase<FullInboxHarness>): void {
     const { messages } = await claim(store);
     const message = messages.find((m) => m.externalMessageId === row.externalMessageId);
     assert.ok(message);
-    const { rowId, lockToken, createdAt, ...claimed } = message;
+    const { rowId, lockToken, createdAt, sequence, ...claimed } = message;
     const { failedReason, ...ingested } = row;
     assert.deepEqual({ ...claimed, headers: { ...claimed.headers } }, { ...ingested, attempt: 1 });
     assert.match(createdAt, /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d/);
