@@ -1,0 +1,137 @@
+/** Keyed jobs beside isolation levels, replays, lists, catalogues and rates. */
+import pg from 'pg';
+import { afterAll, beforeEach, expect, inject, onTestFinished, test } from 'vitest';
+import * as z from 'zod';
+import { postgresInbox } from '../../../../shared/engines/postgres/index.ts';
+import { addToInbox } from '../../../../shared/inbox/add/add.ts';
+import { defineMessages } from '../../../../shared/index.ts';
+import {
+  inboxBatchHandler,
+  inboxHandler,
+  type Tools,
+  withTransaction,
+} from '../../../../shared/lambda/postgres/index.ts';
+import { testRelaybox, testTools } from '../../../../shared/testing/index.ts';
+import { cli } from '../../../support/cli.ts';
+
+const box = await testRelaybox({ url: inject('postgresUrl') });
+beforeEach(() => box.reset());
+afterAll(() => box.close());
+
+const key = { messageType: 'renew', jobKey: 's1' };
+const request: typeof withTransaction = (work) => withTransaction(work, { context: box.context() });
+
+async function connect(): Promise<pg.Client> {
+  const client = new pg.Client(box.url);
+  await client.connect();
+  onTestFinished(() => client.end());
+  return client;
+}
+
+test.each(
+  ['REPEATABLE READ', 'SERIALIZABLE'].flatMap((level) =>
+    (['add', 'cancel'] as const).flatMap((change) =>
+      [false, true].map((batched) => ({ level, change, batched })),
+    ),
+  ),
+)(
+  'a job at $level runs once, although its key gets $change meanwhile (batch: $batched)',
+  async ({ level, change, batched }) => {
+    const [other, inbox] = [await connect(), postgresInbox()];
+    let calls = 0;
+    async function handle(_: unknown, { tx }: Tools): Promise<void> {
+      calls++;
+      await tx.query(`SET TRANSACTION ISOLATION LEVEL ${level}`);
+      await tx.query('SELECT 1');
+      await other.query(`BEGIN ISOLATION LEVEL ${level}`);
+      await inbox[change](other, { ...key, payload: 2, delaySeconds: 60 });
+      await other.query('COMMIT');
+    }
+    const handler = (batched ? inboxBatchHandler : inboxHandler)({ messageType: 'renew' }, handle);
+    await request(({ inbox }) =>
+      inbox.add((batched ? ['s1', 's2'] : ['s1']).map((jobKey) => ({ ...key, jobKey, payload: 1 }))),
+    );
+    await box.runUntilIdle({ handlers: [handler] });
+    expect([calls, (await box.received())[0].outcome]).toEqual([1, 'processed']);
+    expect(await box.query('SELECT partition_key, lock_token FROM inbox_keys')).toEqual(
+      change === 'add' ? [{ partition_key: 's1', lock_token: null }] : [],
+    );
+  },
+);
+
+test('a replay corrects its own job, and spares that of a message which arrived with it, but later', async () => {
+  let version = 1;
+  const booked = inboxHandler<string>({ messageType: 'booked' }, ({ payload }, { inbox }) =>
+    inbox.add({ ...key, payload: `${payload} ${version}`, delaySeconds: 60 }),
+  );
+  const message = (id: string) => ({ id, messageType: 'booked', partitionKey: 'b', payload: id });
+  await request(({ inbox }) => inbox.add([message('z'), message('a')]));
+  await box.runUntilIdle({ handlers: [booked] });
+  version = 2;
+  const waiting = [];
+  for (const { id } of await box.query(
+    "SELECT id FROM inbox_messages WHERE message_type = 'booked' ORDER BY sequence",
+  )) {
+    await cli(['replay', String(id), '--reason', 'a fix', '--yes', '--url', box.url]);
+    await box.runUntilIdle({ handlers: [booked] });
+    waiting.push(...(await box.received('renew')).map(({ payload }) => payload));
+  }
+  expect(waiting).toEqual(['a 1', 'a 2']);
+});
+
+test('a list that repeats a key sends one row for it, whatever its times', async () => {
+  const sent: unknown[] = [];
+  const jobs = Array.from({ length: 1_000 }, (_, n) => ({
+    ...key,
+    payload: n,
+    postpone: false,
+    delaySeconds: 60 + n,
+  }));
+  await addToInbox(async (rows) => rows.map((row) => sent.push(row) > 0), jobs, {});
+  expect(sent).toMatchObject([{ payload: '999', delaySeconds: 60, keepsTime: true }]);
+});
+
+test("jobKey: undefined leaves an outbox message its catalogue's key", async () => {
+  const messages = defineMessages({
+    placed: { destination: 'orders', schema: z.string(), partitionKey: (id) => id },
+  });
+  const { outbox, added } = testTools({ messages });
+  await outbox.add({ messageType: 'placed', payload: 'A1', ...{ jobKey: undefined } });
+  expect(added()).toMatchObject([{ partitionKey: 'A1' }]);
+});
+
+test('get works in a read-only transaction, does not wait for a change, and counts as no write', async () => {
+  const [writer, reader, inbox] = [await connect(), await connect(), postgresInbox()];
+  const { id } = await request(({ inbox }) => inbox.add({ ...key, payload: 1 }));
+  await writer.query('BEGIN');
+  await inbox.add(writer, { ...key, payload: 2 });
+  await reader.query('BEGIN READ ONLY');
+  expect(await inbox.get(reader, key)).toMatchObject({ id });
+  expect(await request(({ inbox }) => inbox.get(key).then(() => ({ statusCode: 503 })))).toEqual({
+    statusCode: 503,
+  });
+});
+
+test('a test skips the short waits of a rate, and brings no delay closer', async () => {
+  const handler = inboxHandler({ messageType: 'renew', rate: { max: 1, perSeconds: 2 } }, () => {});
+  const jobs = Array.from({ length: 200 }, () => ({ messageType: 'renew', payload: 1 }));
+  await request(({ inbox }) => inbox.add([...jobs, { ...key, payload: 2, delaySeconds: 390 }]));
+  await box.runUntilIdle({ handlers: [handler] });
+  expect((await box.received()).filter(({ outcome }) => outcome !== 'processed')).toMatchObject([key]);
+});
+
+test('testTools keeps the earlier time, and finds and cancels a keyed job by its id', async () => {
+  const { inbox } = testTools();
+  const sendAt = new Date(Date.now() + 3_600_000);
+  await inbox.add({ ...key, payload: 1, sendAt });
+  const { id } = await inbox.add({ ...key, payload: 2, delaySeconds: 86_400, postpone: false });
+  expect(await inbox.get([key, { id }])).toEqual(
+    Array(2).fill({
+      id,
+      state: 'waiting',
+      attempts: 0,
+      dueAt: expect.toSatisfy((at: Date) => Math.abs(+at - +sendAt) < 600_000),
+    }),
+  );
+  expect([await inbox.cancel({ id }), await inbox.get(key)]).toEqual(['cancelled', undefined]);
+});
