@@ -29,7 +29,7 @@ test('the jobs example compiles, and passes its own tests', async () => {
   const folder = copyOfExample();
   // Our sources need a newer library than the package's declarations do.
   await node(folder, resolve('node_modules/typescript/bin/tsc'), '--lib', 'es2024');
-  expect(await node(folder, '--test')).toContain('pass 15');
+  expect(await node(folder, '--test')).toContain('pass 16');
 });
 
 test('only the migrations can read the master login', async () => {
@@ -71,7 +71,11 @@ test('under relaybox local, jobs are retried, polled and delayed, with no queue 
   ]);
   await eventually("SELECT FROM reminders WHERE invoice_id = 'A1'").toHaveLength(1);
   expect([...payments.charges.values()].sort()).toEqual(['A2', 'A3']);
-  expect(await (await fetch(`${http}/Invoice?id=A1`)).json()).toEqual({ id: 'A1', status: 'declined' });
+  expect(await (await fetch(`${http}/Invoice?id=A1`)).json()).toMatchObject({
+    id: 'A1',
+    status: 'declined',
+    jobs: { charge: { state: 'processed', attempts: 1 } },
+  });
   expect(run.output.text).not.toMatch(/\[Warning at|no handler for/);
   run.child.kill('SIGINT');
   expect(await run.ended).toBe(0);

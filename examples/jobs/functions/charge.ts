@@ -1,11 +1,10 @@
 import { inboxHandler } from 'relaybox/postgres/lambda';
-import { lockIfUnpaid, markPaid } from './invoices.ts';
+import { lockIfUnpaid, markPaid, setStatus } from './invoices.ts';
 import { messages } from './messages.ts';
 import { callPayments } from './payments.ts';
-import { onFailed, setStatus } from './status.ts';
 
 export const handler = inboxHandler(
-  { messages, messageType: 'charge.due', onFailed },
+  { messages, messageType: 'charge.due' },
   async ({ id, payload }, tools) => {
     const { invoiceId } = payload;
     if (!(await lockIfUnpaid(tools, invoiceId))) return;
@@ -18,7 +17,7 @@ export const handler = inboxHandler(
       signal: tools.signal,
     });
     if (result === 'paid') await markPaid(tools, invoiceId);
-    else await setStatus(tools.tx, invoiceId, result);
+    else await setStatus(tools, invoiceId, result);
 
     if (result === 'pending') {
       const check = { source: 'billing', id: `check/${invoiceId}`, payload: { invoiceId } };

@@ -16,3 +16,12 @@ export async function lockIfUnpaid({ tx }: Tools<typeof messages>, invoiceId: st
   const unpaid = "SELECT FROM invoices WHERE id = $1 AND status <> 'paid' FOR UPDATE";
   return (await tx.query(unpaid, [invoiceId])).rowCount === 1;
 }
+
+/** Records the bank's answer. An invoice that was paid in another way stays paid. */
+export async function setStatus(
+  { tx }: Tools<typeof messages>,
+  invoiceId: string,
+  status: 'pending' | 'declined',
+): Promise<void> {
+  await tx.query("UPDATE invoices SET status = $2 WHERE id = $1 AND status <> 'paid'", [invoiceId, status]);
+}

@@ -3,15 +3,13 @@ import * as z from 'zod';
 
 export const InvoiceId = z.object({ invoiceId: z.string().min(1) });
 export const Invoice = InvoiceId.extend({ cents: z.int().positive(), card: z.string() });
-const Renewal = z.object({
+const Plan = z.object({
   subscriptionId: z.string().min(1).max(200),
   cents: z.int().positive(),
   card: z.string(),
 });
-export const Subscription = Renewal.extend({
-  periodDays: z.int().min(1).max(366),
-  changedAt: z.iso.datetime(),
-});
+export const Subscription = Plan.extend({ active: z.boolean(), changedAt: z.iso.datetime() });
+const Renewal = Plan.extend({ startedAt: z.iso.datetime() });
 
 export const messages = defineMessages({
   // The webhook's events.
@@ -23,4 +21,6 @@ export const messages = defineMessages({
   'charge.check': { schema: InvoiceId },
   'reminder.due': { schema: InvoiceId },
   'renewal.due': { schema: Renewal },
+  'renewal.retry': { schema: Renewal },
+  'cleanup.due': { schema: z.object({}) },
 });

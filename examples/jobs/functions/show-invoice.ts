@@ -11,9 +11,16 @@ export async function handler(
   { queryStringParameters: query }: Request,
   context: Context,
 ): Promise<Response> {
-  const { rows } = await withTransaction(
-    ({ tx }) => tx.query('SELECT id, status FROM invoices WHERE id = $1', [query?.id]),
+  return await withTransaction(
+    async ({ tx, inbox }) => {
+      const [invoice] = (await tx.query('SELECT id, status FROM invoices WHERE id = $1', [query?.id])).rows;
+      if (!invoice) return { statusCode: 404 };
+      // Only the inbox knows whether a job waits out an outage, has failed, or was discarded.
+      const [charge, check, reminder] = await inbox.get(
+        ['charge', 'check', 'reminder'].map((job) => ({ source: 'billing', id: `${job}/${invoice.id}` })),
+      );
+      return { statusCode: 200, body: JSON.stringify({ ...invoice, jobs: { charge, check, reminder } }) };
+    },
     { context },
   );
-  return rows[0] ? { statusCode: 200, body: JSON.stringify(rows[0]) } : { statusCode: 404 };
 }

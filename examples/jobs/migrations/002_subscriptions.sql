@@ -1,10 +1,8 @@
--- `changed_at` is by the sender's clock. After four declines, the subscription has lapsed.
+-- `changed_at` and `started_at` are by the sender's clock. After four declines in a row, the subscription lapses.
 CREATE TABLE subscriptions (
   id text PRIMARY KEY,
-  card text NOT NULL,
-  cents integer NOT NULL,
-  period_days integer NOT NULL,
+  active boolean NOT NULL,
   changed_at timestamptz NOT NULL,
-  paid_at timestamptz,
+  started_at timestamptz NOT NULL,
   declines integer NOT NULL DEFAULT 0
 );

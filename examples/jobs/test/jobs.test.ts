@@ -3,6 +3,7 @@ import { after, beforeEach, test } from 'node:test';
 import { testRelaybox } from 'relaybox/testing';
 import { handler as charge } from '../functions/charge.ts';
 import { handler as checkCharge } from '../functions/check-charge.ts';
+import { handler as cleanUp } from '../functions/clean-up.ts';
 import { messages } from '../functions/messages.ts';
 import { handler as openInvoice } from '../functions/open-invoice.ts';
 import { handler as recordPayment } from '../functions/record-payment.ts';
@@ -42,10 +43,12 @@ async function wait(duration: Parameters<typeof box.advance>[0]): Promise<void> 
   await box.runUntilIdle({ handlers: [openInvoice, charge, checkCharge, recordPayment, remind] });
 }
 
-async function statusOf(id: string): Promise<unknown> {
+async function shown(id: string) {
   const { statusCode, body } = await showInvoice({ queryStringParameters: { id } }, box.context());
-  return body ? JSON.parse(body).status : statusCode;
+  return body ? JSON.parse(body) : { status: statusCode };
 }
+
+const statusOf = async (id: string) => (await shown(id)).status;
 
 const charged = () => [...payments.charges.values()];
 const paid = () => box.query("SELECT id FROM invoices WHERE status = 'paid'");
@@ -76,7 +79,7 @@ test('a charge waits out an outage that is longer than its retries', async () =>
   payments.isDown = true;
   await post(signedEvent('invoice.issued', 'A1'));
   for (let hour = 0; hour < 8; hour++) await wait('1h');
-  assert.deepEqual(await paid(), []);
+  assert.equal((await shown('A1')).jobs.charge.obstacle, 'unavailable');
   payments.isDown = false;
   await wait('1h');
   assert.deepEqual(await paid(), [{ id: 'A1' }]);
@@ -95,7 +98,7 @@ test('a slow charge is polled until it is paid, and the route shows its status',
 test('a charge that stays pending ends as failed', async () => {
   await post(signedEvent('invoice.issued', 'A1', 'stuck'));
   for (let check = 0; check < 120; check++) await wait('5s');
-  assert.equal(await statusOf('A1'), 'failed');
+  assert.equal((await shown('A1')).jobs.check.state, 'failed');
   assert.equal((await box.failed()).length, 1);
 });
 
@@ -105,6 +108,17 @@ test('an unpaid invoice gets a reminder after three days', async () => {
   assert.deepEqual(await reminders(), []);
   await wait('1h');
   assert.deepEqual(await reminders(), [{ invoice_id: 'A1' }]);
+});
+
+test("the nightly job deletes a paid invoice's reminders", async () => {
+  await post(signedEvent('invoice.issued', 'A1', 'expired'));
+  await wait('3d');
+  await post(signedEvent('invoice.paid', 'A1'));
+  // The first invocation starts the schedule.
+  await box.runUntilIdle({ handlers: [cleanUp] });
+  await box.advance('1d');
+  await box.runUntilIdle({ handlers: [cleanUp] });
+  assert.deepEqual(await reminders(), []);
 });
 
 test('a payment cancels the reminder', async () => {

@@ -15,11 +15,12 @@ const box = await testRelaybox({ messages, migrations: 'migrations', tables: { s
 const payments = new Payments();
 process.env.PAYMENTS_URL = await payments.start();
 process.env.WEBHOOK_SECRET = laptop.webhookSecret;
-// The renewal stores dates, so `Date` must move with the box.
-mock.timers.enable({ apis: ['Date'], now: Date.now() });
+// The sender stamps each change with its time, so `Date` must move with the box.
+mock.timers.enable({ apis: ['Date'] });
 
 after(() => Promise.all([box.close(), payments.stop()]));
 beforeEach(async () => {
+  mock.timers.setTime(Date.parse('2030-01-31T12:00:00Z'));
   await box.reset();
   await box.query('TRUNCATE subscriptions');
   payments.charges.clear();
@@ -33,43 +34,45 @@ async function wait(seconds: number): Promise<number> {
   return payments.charges.size;
 }
 
-async function changePlan(periodDays: number, card?: string): Promise<void> {
-  await webhook({ ...signedChange('S1', periodDays, card), isBase64Encoded: false }, box.context());
+async function change(active: boolean, card?: string): Promise<void> {
+  await webhook({ ...signedChange('S1', active, card), isBase64Encoded: false }, box.context());
   await wait(1);
 }
 
-const waiting = async () =>
-  (await box.received('renewal.due')).filter(({ outcome }) => outcome === 'waiting');
-
-test('a renewal moves with the plan, and repeats', async () => {
-  for (const days of [30, 365, 20]) await changePlan(days);
-  assert.equal((await waiting()).length, 1);
+test('a subscription is charged at once, and then every month until it ends', async () => {
+  await change(true);
+  await change(true);
+  // From 31 January, the next times are 28 February and 31 March.
   assert.deepEqual(
-    [await wait(19 * DAY), await wait(DAY), await wait(19 * DAY), await wait(DAY)],
+    [await wait(27 * DAY), await wait(DAY), await wait(30 * DAY), await wait(DAY)],
     [1, 2, 2, 3],
   );
+  await change(false);
+  assert.equal(await wait(90 * DAY), 3);
 });
 
 test('a declined card is tried again after 1, 3 and 5 days, and then the subscription lapses', async () => {
-  await changePlan(30, 'expired');
+  await change(true, 'expired');
   for (const [tried, days] of [1, 3, 5].entries()) {
     await wait(days * DAY - 3600);
     assert.deepEqual(await box.query('SELECT declines FROM subscriptions'), [{ declines: tried + 1 }]);
     await wait(3600);
   }
-  assert.deepEqual(await box.query('SELECT declines FROM subscriptions'), [{ declines: 4 }]);
-  assert.deepEqual([await waiting(), await box.failed()], [[], []]);
+  await wait(90 * DAY);
+  assert.deepEqual(await box.query('SELECT declines, active FROM subscriptions'), [
+    { declines: 4, active: false },
+  ]);
+  assert.deepEqual([(await box.received('renewal.due')).length, await box.failed()], [1, []]);
 });
 
 test('a new card is charged at once, in place of the retry that waits', async () => {
-  await changePlan(30, 'expired');
-  await changePlan(30, 'good');
+  await change(true, 'expired');
+  await change(true, 'good');
   assert.deepEqual([await wait(0), await wait(10 * DAY)], [1, 1]);
 });
 
-test('a renewal whose answer is lost takes the money once, even if the plan changes before its retry', async () => {
-  await changePlan(30, 'flaky');
-  await changePlan(365);
-  await changePlan(30);
-  assert.deepEqual([await wait(60), await wait(29 * DAY), await wait(DAY)], [1, 1, 2]);
+test('a renewal whose answer is lost takes the money once, even if the card changes before its retry', async () => {
+  await change(true, 'flaky');
+  await change(true, 'good');
+  assert.deepEqual([await wait(60), await wait(27 * DAY), await wait(DAY)], [1, 1, 2]);
 });
