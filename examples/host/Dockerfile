@@ -1,5 +1,5 @@
 # Build from the repository's root: docker build -f examples/host/Dockerfile -t orders-host .
-FROM node:24-slim
+FROM node:26-slim
 WORKDIR /app
 COPY package.json package-lock.json ./
 RUN npm ci --omit=dev --ignore-scripts

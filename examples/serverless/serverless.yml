@@ -2,7 +2,7 @@ service: orders
 
 provider:
   name: aws
-  runtime: nodejs24.x
+  runtime: nodejs26.x
   timeout: 30
   memorySize: 512
   iam:

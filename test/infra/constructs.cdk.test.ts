@@ -67,14 +67,14 @@ function referenceOf(part: unknown): string {
 }
 
 describe('the relay', () => {
-  it('runs traced on ARM64 and Node 24, without retries or loop detection', () => {
+  it('runs traced on ARM64 and Node 26, without retries or loop detection', () => {
     const { stack, ...rest } = world();
     const { relay } = relayboxIn({ stack, ...rest });
     const template = Template.fromStack(stack);
     template.hasResourceProperties('AWS::Lambda::Function', {
       Description: 'Relaybox: publishes outbox messages to their destinations',
       Architectures: ['arm64'],
-      Runtime: 'nodejs24.x',
+      Runtime: 'nodejs26.x',
       Handler: 'index.handler',
       MemorySize: 512,
       Timeout: 60,

@@ -3,6 +3,7 @@ export const bundlingOptions = {
   bundle: true,
   format: 'esm',
   platform: 'node',
+  // `handlerCode` also bundles for your own functions, which may have an older runtime than ours.
   target: 'node24',
   // ES modules can be tree-shaken.
   mainFields: ['module', 'main'],

@@ -72,8 +72,8 @@ describe('functions', () => {
     expect(text).not.toMatch(/"tls\W+false/);
   });
 
-  it.each(functions)('%s runs Node 24 on ARM', (_, { Runtime, Architectures }) => {
-    expect(Runtime).toBe('nodejs24.x');
+  it.each(functions)('%s runs Node 26 on ARM', (_, { Runtime, Architectures }) => {
+    expect(Runtime).toBe('nodejs26.x');
     expect(Architectures).toEqual(['arm64']);
   });
 });
