@@ -77,7 +77,7 @@ export async function stillPage(browser: BrowserContext, url: string): Promise<S
   });
   const settle = async () => {
     // An answer may start another request, so one quiet look is not enough.
-    for (let quiet = 0; quiet < 2; )
+    for (let quiet = 0; quiet < 2;)
       quiet = (await page.evaluate(AFTER_EFFECTS)) === unreleased.size ? quiet + 1 : 0;
   };
   await page.goto(url);

@@ -1,7 +1,7 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, inject, test } from 'vitest';
 import { withSources } from '../support/guides.ts';
 import { local } from '../support/local.ts';
@@ -55,7 +55,10 @@ const rounds = fc
     fc.tuple(...moments.map((moment) => fc.tuple(fc.constant(moment), fc.subarray(NAMES, { maxLength: 2 })))),
   );
 // Only one file is saved during each start, because its synth would also load the others.
-const series = fc.sample(rounds, { seed: 12, numRuns: NAMES.length }).map((each, at) => [NAMES[at], each]);
+const series = (await fc.sample(rounds, { seed: 12, numRuns: NAMES.length })).map((each, at) => [
+  NAMES[at],
+  each,
+]);
 
 function monorepo() {
   const root = projectFolder({

@@ -36,7 +36,7 @@ test('a save runs before the synth ends, in its own function alone, and a restar
   expect(await app.invoke('Other')).toBe(pid);
 
   app.save('app.mjs', stack('two'));
-  for (let stage = ''; stage !== 'two'; ) {
+  for (let stage = ''; stage !== 'two';) {
     const answer = await app.invoke('Api');
     expect(answer).toMatchObject({ version: 2, words: 'b' });
     stage = answer.stage;

@@ -1,6 +1,6 @@
 // Random histories run on a database and on the memory stores, which the simulation stands on. Every step must show the
 // same on both. For new histories, set RELAYBOX_HISTORY_SEED, and RELAYBOX_HISTORY_RUNS for more of them.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, it } from 'vitest';
 import { engine } from '../support/engine/engine.ts';
 import { inboxHarnessOn } from '../support/engine/inbox-harness.ts';
@@ -32,7 +32,7 @@ async function compare<Step>(history: readonly Step[], real: Side<Step>, model: 
 
 it('the outbox agrees with its model', async () => {
   const [newHarness, outside] = [outboxHarnessOn(db), outsideOf(db, 'outbox')];
-  const agrees = fc.asyncProperty(outboxHistory, async (history) => {
+  const agrees = fc.property(outboxHistory, async (history) => {
     const model = outboxModel();
     await compare(
       history,
@@ -45,7 +45,7 @@ it('the outbox agrees with its model', async () => {
 
 it('the inbox agrees with its model', async () => {
   const [newHarness, outside] = [inboxHarnessOn(db), outsideOf(db, 'inbox')];
-  const agrees = fc.asyncProperty(inboxOptions, inboxHistory, async (options, history) => {
+  const agrees = fc.property(inboxOptions, inboxHistory, async (options, history) => {
     const [harness, model] = [await newHarness(), inboxModel()];
     await compare(
       history,

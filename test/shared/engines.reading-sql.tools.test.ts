@@ -1,7 +1,7 @@
 /** An ORM may put values into a statement's text, so a sender chooses most of what `tx` reads. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { outlineOf } from '../../shared/engines/postgres/driver/tx/outline.ts';
 import { settingChanges } from '../../shared/engines/postgres/driver/tx/setting-changes.ts';
@@ -78,7 +78,7 @@ describe.each(Object.entries(readSql))('on %s', (engine, read) => {
     expect(await promisify(execFile)(process.execPath, args)).toMatchObject({ stdout: 'read\n' });
   });
 
-  test('what is read of a statement, and with how many calls, does not depend on its strings', () => {
+  test('what is read of a statement, and with how many calls, does not depend on its strings', async () => {
     const value = fc.string({ unit: fc.constantFrom(...PIECES), maxLength: 8 });
     const statement = fc.constantFrom(
       'INSERT INTO notes VALUES (1, ?), (-2.5, ?)',
@@ -99,8 +99,8 @@ describe.each(Object.entries(readSql))('on %s', (engine, read) => {
       found: read(text),
       calls: callsOf(() => read(text)),
     });
-    fc.assert(
-      fc.property(texts, fc.constantFrom(...quoting), fc.infiniteStream(value), (text, quote, values) => {
+    await fc.assert(
+      fc.property(texts, fc.constantFrom(...quoting), fc.iterator(value), (text, quote, values) => {
         const filled = text.replaceAll('?', () => quote(values.next().value));
         expect(reading(filled)).toEqual(reading(text.replaceAll('?', () => quote('plain'))));
       }),

@@ -1,6 +1,6 @@
 /** Any input gives a value or a named error, and what we write reads back the same. */
 import { InvalidArgumentError } from 'commander';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { duration } from '../../cli/options.ts';
 import { matches } from '../../local/stand-ins/event-pattern.ts';

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { anyScenario, type Scenario, simulate } from './simulate.ts';
 import type { Violation } from './world.ts';
 
-const fromSeed = (seed: number) => ({ seed, numRuns: 1, unbiased: true });
+const fromSeed = (seed: number) => ({ seed, numRuns: 1, plugins: [fc.unbiased()] });
 
-export function scenarioOf(seed: number): Scenario {
-  return fc.sample(anyScenario, fromSeed(seed))[0] as Scenario;
+export async function scenarioOf(seed: number): Promise<Scenario> {
+  return (await fc.sample(anyScenario, fromSeed(seed)))[0] as Scenario;
 }
 
 /** The violations of a scenario. */
@@ -20,9 +20,15 @@ export async function shrink(seed: number, rule: string): Promise<Scenario> {
   const breaks = async (scenario: Scenario) =>
     (await simulate(scenario)).violations.some((each) => each.rule === rule);
   let runs = 0;
-  const holds = async (scenario: Scenario) => runs++ > SHRINK_RUNS || !(await breaks(scenario));
-  const { counterexample } = await fc.check(fc.asyncProperty(anyScenario, holds), fromSeed(seed));
-  return await prune(counterexample?.[0] ?? scenarioOf(seed), breaks);
+  let shortest = await scenarioOf(seed);
+  async function holds(scenario: Scenario): Promise<boolean> {
+    if (runs++ > SHRINK_RUNS || !(await breaks(scenario))) return true;
+    shortest = scenario;
+    return false;
+  }
+  // The assertion fails once it has shrunk the scenario.
+  await fc.assert(fc.property(anyScenario, holds), fromSeed(seed)).catch(() => {});
+  return await prune(shortest, breaks);
 }
 
 /** fast-check keeps steps that matter only for the timing. This drops steps and settings, and tries other chances. */

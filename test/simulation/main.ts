@@ -27,7 +27,7 @@ async function explore(from: number, more: (done: number) => boolean): Promise<b
   let [seed, failed] = [from, 0];
   console.log(`Exploring from seed ${from}`);
   for (; more(seed - from) && (failed === 0 || values['keep-going']); seed++) {
-    const [failure] = await failuresOf(scenarioOf(seed));
+    const [failure] = await failuresOf(await scenarioOf(seed));
     if (!failure) continue;
     failed += 1;
     console.log(`Seed ${seed} breaks "${failure.rule}": ${failure.text}`);
@@ -44,8 +44,8 @@ async function replay(scenario: Scenario): Promise<boolean> {
 }
 
 async function replaySeed(seed: number): Promise<boolean> {
-  const rule = values.shrink && (await simulate(scenarioOf(seed))).violations.at(-1)?.rule;
-  return await replay(rule ? await shrink(seed, rule) : scenarioOf(seed));
+  const rule = values.shrink && (await simulate(await scenarioOf(seed))).violations.at(-1)?.rule;
+  return await replay(rule ? await shrink(seed, rule) : await scenarioOf(seed));
 }
 
 async function main(): Promise<boolean> {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** The outbox's destinations: a standard queue and a FIFO queue. Both lead to the inbox and to the consumer. */
 export const DESTINATIONS = ['events', 'orders.fifo'] as const;

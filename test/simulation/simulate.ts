@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { closeConnections } from '../../shared/lambda/runtime/connections.ts';
 import { looksLikeOutage } from './bounds.ts';
 import { Clock } from './clock.ts';

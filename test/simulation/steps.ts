@@ -1,6 +1,6 @@
 /** Everything that can happen in a run. To add a feature, add a step here, and an oracle for what it promises. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { State } from '../../shared/message/message.ts';
 import { isLeased } from '../../shared/store-suite/memory/inbox-tables.ts';
 import { change } from '../../shared/store-suite/memory/record.ts';

@@ -8,7 +8,7 @@ export const isChained = (request: Buffer | string) =>
 /** Splits what PostgreSQL has sent into its messages. An incomplete one is left out. */
 export function messagesOf(answer: Buffer): Buffer[] {
   const messages: Buffer[] = [];
-  for (let at = 0; at + 5 <= answer.length; ) {
+  for (let at = 0; at + 5 <= answer.length;) {
     const end = at + 1 + answer.readInt32BE(at + 1);
     if (end > answer.length) break;
     messages.push(answer.subarray(at, end));

@@ -1,5 +1,5 @@
 /** Random programs of writes, adds, transactions and local settings, and a way to run them through an ORM. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Session } from './orms.ts';
 
 /** A transaction's number. 0 is the ORM's root object. */

@@ -22,7 +22,7 @@ const NOT_ASCII = /[\u0080-\uffff]/;
 
 /** Reads only as far as the caller does. */
 export function* tokens(sql: string): Generator<Token, undefined> {
-  for (let at = 0; at < sql.length; ) {
+  for (let at = 0; at < sql.length;) {
     const [kind, end] = pieceAt(sql, at);
     if (kind !== 'blank') yield { kind, text: textOf(kind, sql.slice(at, end)), at };
     at = end;
@@ -34,7 +34,7 @@ export function* skim(
   sql: string,
   kinds: readonly ('word' | 'name' | 'string')[],
 ): Generator<Token, undefined> {
-  for (let at = 0; at < sql.length; ) {
+  for (let at = 0; at < sql.length;) {
     const [kind, end] = pieceAt(sql, at);
     if (kind !== 'blank' && (sql[at] === ';' || (kinds as readonly Kind[]).includes(kind)))
       yield { kind, text: textOf(kind, sql.slice(at, end)), at };

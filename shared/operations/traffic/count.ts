@@ -27,7 +27,7 @@ interface Counting {
 export async function countEnded(traffic: Traffic, counting: Counting): Promise<void> {
   const { box, now, deadline } = counting;
   const goal = now - SETTLE_MS;
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     const { bookmark, save } = await openBookmark(traffic, now);
     const from = resumed(bookmark[box], counting);
     if (from === bookmark[box] && from.until >= goal) return;

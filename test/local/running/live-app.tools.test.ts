@@ -1,6 +1,6 @@
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { bundleHandler } from '../../../infra/constructs/bundling/bundler.ts';
 import { FunctionHost } from '../../../local/processes/host.ts';
@@ -20,7 +20,7 @@ const step = fc.oneof(
   fc.constantFrom('a synth bundles', 'the stack changes'),
   fc.constant('the synth ends'),
 );
-const series = fc.sample(fc.array(step, { minLength: 20, maxLength: 20 }), { seed: 11, numRuns: 4 });
+const series = await fc.sample(fc.array(step, { minLength: 20, maxLength: 20 }), { seed: 11, numRuns: 4 });
 
 async function start(cleanup, app) {
   const host = new FunctionHost();

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { rootCertificates } from 'node:tls';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { withLayoutOf } from '../../../cli/console/page/edit.ts';
 import { certificateOption, fileOption, time } from '../../../cli/options.ts';
@@ -130,17 +130,17 @@ describe("the console's editor", () => {
   const seeded = { seed: 1, numRuns: 200 };
   const inTextarea = (text: string) => text.replace(/\r\n?/g, '\n');
 
-  test('gives back the original if nothing was edited', () => {
+  test('gives back the original if nothing was edited', async () => {
     const text = fc.string({ unit: fc.constantFrom('a', ',', ' ', '\r', '\n', '\r\n', '1', '"') });
-    fc.assert(
+    await fc.assert(
       fc.property(text, (original) => withLayoutOf(original, inTextarea(original)) === original),
       seeded,
     );
   });
 
-  test('stores exactly the edited value', () => {
+  test('stores exactly the edited value', async () => {
     const json = (value: unknown, indent: number) => JSON.stringify(value, null, indent);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.jsonValue(), fc.jsonValue(), fc.nat(4), (original, edited, indent) => {
         const stored = withLayoutOf(json(original, indent), json(edited, 2));
         expect(json(JSON.parse(stored), 0)).toBe(json(edited, 0));

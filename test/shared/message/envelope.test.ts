@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { toEventBridge } from '../../../shared/message/envelope/eventbridge.ts';
 import { memberText } from '../../../shared/message/envelope/json.ts';
@@ -99,8 +99,8 @@ const outgoing: fc.Arbitrary<OutgoingMessage> = fc.record({
 
 describe('a message has the same identity and content by every route', () => {
   for (const [route, send] of Object.entries(routes)) {
-    test(route, () => {
-      fc.assert(
+    test(route, async () => {
+      await fc.assert(
         fc.property(outgoing, (message) => {
           const read = messageOf(send(message));
           expect(read.id).toBe(message.id);
@@ -117,8 +117,8 @@ describe('a message has the same identity and content by every route', () => {
     });
   }
 
-  test('two publishes on EventBridge, which makes a new event id each time', () => {
-    fc.assert(
+  test('two publishes on EventBridge, which makes a new event id each time', async () => {
+    await fc.assert(
       fc.property(outgoing, (message) => {
         const first = messageOf(throughEventBridge(message, 'event-1'));
         expect(messageOf(throughEventBridge(message, 'event-2'))).toEqual(first);
@@ -153,8 +153,8 @@ describe('a payload is carried as it was written', () => {
     expect(memberText('{"a":{"b":"}"},"\\u0061" : [1, 2] ,"b":3}', 'a')).toBe('[1, 2]');
   });
 
-  test("an object's members are found in any formatting", () => {
-    fc.assert(
+  test("an object's members are found in any formatting", async () => {
+    await fc.assert(
       fc.property(
         fc.dictionary(fc.string({ unit: 'binary' }), fc.jsonValue()),
         fc.nat(3),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { MessageRefused } from '../../../shared/core/errors.ts';
 import { isUuid, messageId, newId } from '../../../shared/message/id.ts';
@@ -12,10 +12,10 @@ test('once: a business key always gives the same id', () => {
   expect(messageId('a', 'bc')).toMatchInlineSnapshot(`"21cf9da8-61fa-8199-bd78-2f25896b1967"`);
 });
 
-test('once: two different keys never give one id, wherever the parts are cut', () => {
+test('once: two different keys never give one id, wherever the parts are cut', async () => {
   expect(messageId('a', 'bc')).not.toBe(messageId('ab', 'c'));
   const parts = fc.array(fc.string({ maxLength: 4 }), { minLength: 1, maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(parts, parts, (one, other) => {
       fc.pre(JSON.stringify(one) !== JSON.stringify(other));
       return messageId(...one) !== messageId(...other);

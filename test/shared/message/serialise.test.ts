@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { MessageRefused } from '../../../shared/core/errors.ts';
 import { characters, firstUnsendable, storable, unsendable, unstorable } from '../../../shared/core/text.ts';
@@ -8,8 +8,8 @@ import { titled } from '../../support/titled.ts';
 fc.configureGlobal({ seed: 1 });
 
 describe('a payload as JSON text', () => {
-  test('is sendable on every transport, and parses to what it was', () => {
-    fc.assert(
+  test('is sendable on every transport, and parses to what it was', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ noUnicodeString: false }), (value) => {
         const text = serialisePayload(value);
         expect(unsendable(text)).toBe(false);
@@ -124,10 +124,10 @@ test('characters are counted as PostgreSQL counts them', () => {
   expect(characters('aé😀')).toBe(3);
 });
 
-test('any error text can be stored, and is cut without splitting a character', () => {
+test('any error text can be stored, and is cut without splitting a character', async () => {
   expect(storable('a\0b\ud800c')).toBe('a\ufffdb\ufffdc');
   expect(storable('😀😀😀', 2)).toBe('😀😀');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary' }), fc.nat(20), (text, length) => {
       const kept = storable(text, length);
       expect(unstorable(kept)).toBe(false);

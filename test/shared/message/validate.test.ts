@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { MessageRefused } from '../../../shared/core/errors.ts';
 import { toEventBridge } from '../../../shared/message/envelope/eventbridge.ts';
@@ -165,9 +165,9 @@ describe("a destination's transport decides what fits", () => {
   });
 });
 
-test('what add accepts, the wire takes: the size it counts is never less than what is sent', () => {
+test('what add accepts, the wire takes: the size it counts is never less than what is sent', async () => {
   const text = fc.string({ unit: 'binary', maxLength: 40 }).filter((value) => value.isWellFormed());
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.record({
         messageType: fc.string({ minLength: 1, maxLength: 100 }),

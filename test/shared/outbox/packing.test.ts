@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { packRounds } from '../../../shared/outbox/packing.ts';
 
@@ -13,8 +13,8 @@ const parcel = fc.record({
 });
 
 describe('packing calls', () => {
-  it('loses nothing, and never exceeds what the transport takes, by count or by bytes', () => {
-    fc.assert(
+  it('loses nothing, and never exceeds what the transport takes, by count or by bytes', async () => {
+    await fc.assert(
       fc.property(fc.array(parcel, { maxLength: 60 }), (parcels) => {
         const calls = packRounds(parcels, limits).flat();
         expect(calls.flat()).toHaveLength(parcels.length);
@@ -27,8 +27,8 @@ describe('packing calls', () => {
     );
   });
 
-  it('puts one message of a key in a round, in the order given', () => {
-    fc.assert(
+  it('puts one message of a key in a round, in the order given', async () => {
+    await fc.assert(
       fc.property(fc.array(parcel, { maxLength: 60 }), (parcels) => {
         const rounds = packRounds(parcels, limits);
         for (const key of ['a', 'b', 'c']) {

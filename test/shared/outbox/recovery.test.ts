@@ -52,7 +52,7 @@ async function secondsToDeliver(
   async function phase(added: readonly string[]): Promise<number> {
     await store.add(added.map((payload, n) => outboxRow({ payload, id: `${payload} ${n}` })));
     const [started, good] = [performance.now(), added.filter((payload) => payload === 'good').length];
-    for (left = good; (left > 0 || good === 0) && performance.now() - started < 3_600_000; ) {
+    for (left = good; (left > 0 || good === 0) && performance.now() - started < 3_600_000;) {
       const { workLeft, nextDueSeconds = 60 } = await runRelay({ ...context, deadline: Deadline.in(58_000) });
       await wait(50 + (workLeft ? 0 : 1000 * Math.ceil(Math.max(0, nextDueSeconds))));
     }

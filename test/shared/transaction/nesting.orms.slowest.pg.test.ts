@@ -1,5 +1,5 @@
 /** The same random program runs on an ORM's own pool and on `tx`. `RELAYBOX_TEST_PROGRAMS` sets how many of each shape. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { postgresOutbox } from '../../../shared/engines/postgres/index.ts';
 import { closeConnections } from '../../../shared/lambda/postgres/index.ts';
@@ -53,7 +53,7 @@ describe.each(libraries)('$name', ({ name, open, inside }) => {
   }
 
   const check = (shape: Shape, holds: (steps: Step[]) => Promise<void>) =>
-    fc.assert(fc.asyncProperty(programs(shape), holds), { numRuns, seed: [...name, ...shape].length });
+    fc.assert(fc.property(programs(shape), holds), { numRuns, seed: [...name, ...shape].length });
 
   test(
     'a program without overlap commits what it commits on its own pool',

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type {
   ClaimedInboxMessage,
   FullInboxStore,
@@ -159,7 +159,7 @@ export class InboxPlayer {
   async #claimAll(messageType: string) {
     const taken: { message: ClaimedInboxMessage; alone: boolean }[] = [];
     let ended = 0;
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const batch = await claim(this.#store, { ...this.#options, messageType, leaseMs: HOUR * 1000 });
       taken.push(...batch.messages.map((message) => ({ message, alone: batch.alone })));
       ended += batch.ended;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { defaults } from '../../../shared/core/defaults.ts';
 import type { State } from '../../../shared/message/message.ts';
 import type { ClaimedOutboxMessage, LaneLease, SettleOptions } from '../../../shared/outbox/store/store.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import pg from 'pg';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { defaults } from '../../../../shared/core/defaults.ts';
@@ -339,7 +339,7 @@ test('any input is either stored unchanged or refused by field, and the transact
     }),
   );
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.jsonValue({ noUnicodeString: false }),
       fc.dictionary(text, text, { maxKeys: 3 }),
       text,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import { readPayload } from '../../../../shared/inbox/attempt/payload.ts';
@@ -48,7 +48,7 @@ describe('with a schema', () => {
   test('any integer reaches a bigint or a string exactly', () => {
     const integer = fc.tuple(fc.bigInt(-(10n ** 20n), 10n ** 20n), fc.nat(6));
     return fc.assert(
-      fc.asyncProperty(integer, async ([start, zeros]) => {
+      fc.property(integer, async ([start, zeros]) => {
         const n = start * 10n ** BigInt(zeros);
         expect(await read(`${n}`, { schema: z.coerce.bigint() })).toBe(n);
         expect(await read(`${n}`, { schema: z.coerce.string() })).toBe(`${n}`);
@@ -159,8 +159,8 @@ test.each([
   expect(await read(body, { largeIntegers, ...withField(z.unknown()) })).toEqual({ lines: [{ n }] });
 });
 
-test('parseJson changes nothing else, at any depth', () => {
-  fc.assert(
+test('parseJson changes nothing else, at any depth', async () => {
+  await fc.assert(
     fc.property(fc.json(), (json) => {
       expect(parseJson(`[${json},-${digits}.0]`)).toEqual([JSON.parse(json), `-${digits}`]);
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { eventText } from '../../../../local/stand-ins/eventbridge.ts';
 import { Rejected } from '../../../../shared/core/errors.ts';
@@ -175,10 +175,10 @@ test('a header that no filter can read is sent to a topic, with a warning that d
 });
 
 describe('a receiver reads a plain message as it reads the default format, unless it was refused', () => {
-  test.each(routes)('%s', (_, broker, send) => {
+  test.each(routes)('%s', async (_, broker, send) => {
     watchWarnings();
     const seen = { read: 0, refused: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(messages, (message) => {
         const refusal = refusalOf(message, broker);
         seen[refusal ? 'refused' : 'read'] += 1;
@@ -215,8 +215,8 @@ describe('a plain event', () => {
     expect(JSON.parse(detail(message, 'plain'))).toEqual({ ...data, _relaybox: metadata });
   });
 
-  test('gives back the exact text of its payload', () => {
-    fc.assert(
+  test('gives back the exact text of its payload', async () => {
+    await fc.assert(
       fc.property(object, (payload) => {
         const marked = withMember(payload, '_relaybox', '{"a":"},"}');
         expect(JSON.parse(marked)).toEqual({ ...JSON.parse(payload), _relaybox: { a: '},' } });
@@ -298,8 +298,8 @@ describe('plain attributes', () => {
     expect(read({ ...given, messageAttributes })).toEqual(read(given));
   });
 
-  test("on a topic are all readable by its filters, whatever Relaybox's own fields contain", () => {
-    fc.assert(
+  test("on a topic are all readable by its filters, whatever Relaybox's own fields contain", async () => {
+    await fc.assert(
       fc.property(awkward, (text) => {
         const headers = { traceparent: text, tracestate: text, baggage: text };
         const message = { ...example, messageType: text, correlationId: text, partitionKey: text, headers };
@@ -309,7 +309,7 @@ describe('plain attributes', () => {
     );
   });
 
-  test.each(['{', '[]', '{"relaybox":"1"}'])('with the metadata %s make the record unreadable', (text) => {
+  test.each(['{', '[]', '{"relaybox":"1"}'])('with the metadata %s make the record unreadable', async (text) => {
     const given = raw('SQS')(full, 'plain');
     const messageAttributes = {
       ...given.messageAttributes,
@@ -323,7 +323,7 @@ test.each(['relaybox', 'plain'] as const)(
   'a topic in the format %s gets no emoji in a String attribute, and the size is that of what is sent',
   (format) => {
     watchWarnings();
-    fc.assert(
+    await fc.assert(
       fc.property(messages, (message) => {
         fc.pre(format === 'relaybox' || refusalOf(message, 'SNS') === undefined);
         const { body, attributes, bytes } = sent('SNS', message, format);

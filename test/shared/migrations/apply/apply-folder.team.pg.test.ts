@@ -1,5 +1,5 @@
 /** A team's generated history: branches, merges, reverts and failed files, on three stages that deploy at different times. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { stage } from '../../../support/stage.ts';
 
@@ -117,7 +117,7 @@ const stageNumber = (number: number) =>
 async function play(seed: number): Promise<Set<string>> {
   const stages = [await stageNumber(0), await stageNumber(1), await stageNumber(2)];
   const team = new Team();
-  for (const { action, choice, shape } of fc.sample(step, { seed, numRuns: 60 })) {
+  for (const { action, choice, shape } of await fc.sample(step, { seed, numRuns: 60 })) {
     if (action === 'branch') team.branch(shape);
     if (action === 'merge') team.merge(choice);
     if (action === 'deploy' || action === 'revert') await team.deploy(stages[choice % 3]);

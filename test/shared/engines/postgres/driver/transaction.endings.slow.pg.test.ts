@@ -1,6 +1,6 @@
 /** Seeded transactions that change their session, and then end in every way we know. `RELAYBOX_TEST_PROGRAMS` sets how many. */
 import middy from '@middy/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import pg from 'pg';
 import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import {
@@ -201,7 +201,7 @@ describe.each(Object.entries(ENTRIES))('after a transaction of %s', (entry, ente
     const skip = stopClock();
     const fresh = await nextSession();
     expect(fresh).toMatchObject({ tenant: '', settings: { search_path: '"$user", public' } });
-    const property = fc.asyncProperty(programs, async ({ before, last, ending }) => {
+    const property = fc.property(programs, async ({ before, last, ending }) => {
       let pid: number;
       const cutOff = Promise.withResolvers<void>();
       const entered = enter(async (tx) => {

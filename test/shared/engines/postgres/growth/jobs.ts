@@ -37,7 +37,7 @@ export function command(request: object): Job {
 export function inPages(request: object, pages = Number.POSITIVE_INFINITY): Job {
   return async ({ operations }, size) => {
     let changed = 0;
-    for (let after: string | null | undefined; after !== null && changed < pages * 1000; ) {
+    for (let after: string | null | undefined; after !== null && changed < pages * 1000;) {
       const answer = await operate(operations, { ...request, all: true, limit: 1000, after });
       assert('changed' in answer && 'next' in answer);
       changed += answer.changed.length;
@@ -69,7 +69,7 @@ export function trace(id: string, found: number): Job {
 export function purge(from: Box): Job {
   return async ({ operations }, size) => {
     let removed = 0;
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const answer = await operate(operations, { command: 'purge', from });
       assert('removed' in answer);
       removed += answer.removed.count;

@@ -1,7 +1,7 @@
 /** Seeded programs of good, failed, cut-off and late work on reused clients. `RELAYBOX_TEST_PROGRAMS` sets how many. */
 import { setImmediate } from 'node:timers/promises';
 import { PrismaPg } from '@prisma/adapter-pg';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import pg from 'pg';
 import { PrismaPg as PrismaPg6 } from 'prisma6-adapter-pg';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
@@ -160,7 +160,7 @@ test.each([
     expect(ids.filter((id) => !possible.includes(id.replace('+', '')))).toEqual([]);
   }
 
-  await fc.assert(fc.asyncProperty(messages, pauses, play), { numRuns, seed: major, endOnFailure: true });
+  await fc.assert(fc.property(messages, pauses, play), { numRuns, seed: major, endOnFailure: true });
   expect(Math.min(counts.committed, counts.late)).toBeGreaterThan(numRuns);
   expect(newClient.mock.calls.length).toBeLessThan(counts.messages / 2);
 });

@@ -9,7 +9,7 @@ test.each([
   const windowMs = rate.perSeconds * 1000;
   const starts: number[] = [];
   let text: string | null = null;
-  for (let nowMs = 0; nowMs < 10 * windowMs; ) {
+  for (let nowMs = 0; nowMs < 10 * windowMs;) {
     const log: StartLog = new StartLog({ log: text, nowMs }, rate);
     const count = log.reserve('a', 4, 5_000);
     log.reserve('a', 0, 0);

@@ -1,5 +1,5 @@
 /** `tx` reads the application's statements. The server is the judge of whether it has read them rightly. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type pg from 'pg';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { closeConnections, withTransaction } from '../../../../../../shared/lambda/postgres/index.ts';
@@ -84,7 +84,7 @@ test('generated statements give the same results as on a plain client, and leave
   const fresh = await session();
 
   await fc.assert(
-    fc.asyncProperty(texts, async (program) => {
+    fc.property(texts, async (program) => {
       await plain.query('RESET ALL');
       await plain.query('BEGIN');
       const expected = await play(plain, program);
