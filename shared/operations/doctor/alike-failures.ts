@@ -13,7 +13,7 @@ import {
   type LaneStatus,
   type StatusResponse,
 } from '../responses/index.ts';
-import { amount, laneLabel, oneLine, plural, total } from '../wording/format.ts';
+import { amount, laneTitle, oneLine, plural, total } from '../wording/format.ts';
 import { patternOf } from '../wording/reasons.ts';
 
 const MIN_ALIKE = 10;
@@ -133,7 +133,7 @@ function acrossLanes(groups: readonly Alike[]): Alike[] {
 }
 
 function what({ pattern, lanes, count }: Alike, verb: string, verbOfOne = verb): string {
-  const names = lanes.map((lane) => oneLine(laneLabel(lane), 100)).join(', ');
+  const names = lanes.map((lane) => oneLine(laneTitle(lane), 100)).join(', ');
   if (count.count === 1) return `1 message in ${names} ${verbOfOne}: ${oneLine(pattern, 300)}`;
   return `${count.more ? 'Many' : amount(count)} messages in ${names} ${verb} for the same reason: ${oneLine(pattern, 300)}`;
 }

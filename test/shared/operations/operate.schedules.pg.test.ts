@@ -1,10 +1,14 @@
 /** What operators see of schedules, and what their commands do to them. */
-import { afterAll, afterEach, beforeEach, describe, expect, inject, test, vi } from 'vitest';
-import type { Message, NewInboxMessage } from '../../../shared/index.ts';
+import { afterAll, afterEach, beforeEach, describe, expect, inject, onTestFinished, test, vi } from 'vitest';
+import { stepLines } from '../../../local/terminal/steps.ts';
+import { STEP_LISTENER, type Step } from '../../../shared/core/steps.ts';
+import { type Message, type NewInboxMessage, Rejected } from '../../../shared/index.ts';
 import { inboxHandler, withTransaction } from '../../../shared/lambda/postgres/index.ts';
+import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
 import { cron } from '../../../shared/schedule/index.ts';
 import { testRelaybox } from '../../../shared/testing/index.ts';
 import { cli } from '../../support/cli.ts';
+import { Pager } from './causes/pager.ts';
 
 const box = await testRelaybox({ url: inject('postgresUrl') });
 let runs: string[] = [];
@@ -14,6 +18,8 @@ beforeEach(async () => {
   await box.reset();
 });
 afterEach(() => vi.useRealTimers());
+// A store records a handler's poll only now and then, so each test needs its own.
+afterEach(closeConnections);
 afterAll(() => box.close());
 
 const TIMERS = 'relaybox.schedule:digest';
@@ -39,6 +45,206 @@ async function started(more: Partial<NewInboxMessage> = {}): Promise<void> {
   await add(more);
   await runAfter('0s');
 }
+
+const nightly = () => inboxHandler({ messageType: 'digest', schedule: cron('0 3 * * *', 'UTC') }, note);
+const unscheduled = inboxHandler({ messageType: 'digest' }, note);
+
+/** The id of the first message that a list shows. */
+async function firstId(...words: string[]): Promise<string> {
+  return /[\da-f-]{36}/.exec(await read(...words, '--type', 'digest'))?.[0] ?? 'none';
+}
+
+/** Runs the command that the text advises. */
+async function follow(text: string, command: string): Promise<string> {
+  const [line = ''] = new RegExp(`(?<=relaybox )${command} .*`).exec(text) ?? [];
+  const words = line.match(/'[^']*'|\S+/g)?.map((word) => word.replaceAll("'", '')) ?? [];
+  return await read(...words, '--yes');
+}
+
+describe('a healthy schedule', () => {
+  test("is shown under its handler's type, with its next time", async () => {
+    await started();
+    const id = await firstId('list');
+    const commands = [
+      ['status'],
+      ['list', '--state', 'scheduled', '--type', 'digest'],
+      ['trace', 't1'],
+      ['show', id],
+    ];
+    for (const words of commands) {
+      const text = await read(...words);
+      expect(text).toMatch(/digest \(schedule\)[\s\S]*\d{4}-\d\d-\d\dT/);
+      expect(text).not.toMatch(/relaybox\.schedule|by a delay/);
+    }
+    expect(await read('doctor')).not.toContain('digest');
+  });
+
+  test('that is fixed shows no key, and neither do its runs', async () => {
+    const handler = nightly();
+    for (const time of ['0s', '1d'] as const) await runAfter(time, handler);
+    for (const id of [await firstId('list'), await firstId('list', '--state', 'processed')])
+      expect((await read('show', id)) + (await read('trace', id))).not.toContain('relaybox.schedule');
+    expect(await read('list', '--type', 'digest')).not.toContain('relaybox.schedule');
+  });
+
+  test("has its stored type in JSON, apart from the type's messages", async () => {
+    await started();
+    const timers = { messages: [{ messageType: TIMERS, jobKey: 't1' }] };
+    expect((await ask('list', '--type', 'digest', '--json')).json()).toMatchObject({
+      inbox: { messages: [] },
+      schedules: timers,
+    });
+    expect((await ask('list', '--type', TIMERS, '--json')).json()).toMatchObject({ inbox: timers });
+  });
+
+  test('is traced with its runs, and without its finished timers', async () => {
+    await started();
+    await runAfter('1d');
+    expect(await read('trace', 't1')).toContain('2 messages. Nothing is held up.');
+  });
+
+  test('outlasts a discard and a pause of its type', async () => {
+    await started();
+    await change('discard', '--all', '--type', 'digest', '--state', 'pending');
+    await read('pause', '--type', 'digest', '--reason', 'a test');
+    expect(await runAfter('1d')).toEqual([]);
+    await read('resume', '--type', 'digest');
+    await runAfter('0s');
+    expect(await runAfter('1d')).toEqual(['02T07', '03T07']);
+  });
+
+  test('ends with a discard of its timer, and the question says so', async () => {
+    await started();
+    const id = await firstId('list');
+    expect((await ask('discard', id, '--reason', 'a test')).stderr).toContain('This ends 1 schedule.');
+    expect(await change('discard', id)).toContain('This ends 1 schedule.');
+    expect(await runAfter('1d')).toEqual([]);
+  });
+});
+
+describe('requeue --now', () => {
+  test.each([
+    ['show', async () => read('show', await firstId('list'))],
+    ['trace', () => read('trace', 't1')],
+  ])('as %s prints it, adds one run and keeps the planned time', async (_, look) => {
+    await started();
+    expect(await follow(await look(), 'requeue')).toContain('1 requeued');
+    await runAfter('0s');
+    expect(await runAfter('1d')).toEqual(['01T12', '02T07']);
+  });
+
+  test('runs a fixed schedule, although the woken function starts that again', async () => {
+    await runAfter('0s', nightly());
+    await change('requeue', await firstId('list'), '--now');
+    await runAfter('0s', nightly());
+    expect(await runAfter('1d', nightly())).toEqual(['01T12', '02T03']);
+  });
+
+  test("with --all runs schedules only if the filter names the timers' type", async () => {
+    await started();
+    await change('requeue', '--all', '--now', '--type', 'digest');
+    expect(await runAfter('0s')).toEqual([]);
+    expect((await ask('requeue', '--all', '--now', '--type', TIMERS)).stderr).toContain('1 schedule');
+    await change('requeue', '--all', '--now', '--type', TIMERS);
+    expect(await runAfter('0s')).toEqual(['01T12']);
+  });
+});
+
+describe('a schedule that its handler no longer has', () => {
+  test.each(['1h', '2d'] as const)('is named by doctor after %s, whose command ends it', async (time) => {
+    await started();
+    await box.advance(time);
+    await box.query("UPDATE inbox_lanes SET last_claim_at_utc = now() - interval '1 hour'");
+    await closeConnections();
+    await runAfter('0s', unscheduled);
+    const text = await read('doctor');
+    expect(text).toMatch(/digest \(schedule\).*has no schedule/);
+    expect(await follow(text, 'discard')).toContain('1 discarded');
+    expect(await read('doctor')).not.toContain('digest');
+  });
+});
+
+describe('a broken schedule', () => {
+  test('is held up in a trace, and nothing advises a requeue', async () => {
+    await started({ payload: { zone: 'Mars' } });
+    const notice = await firstId('failed');
+    const texts = [await read('trace', 't1'), await read('trace', notice), await read('doctor')];
+    for (const text of texts) {
+      expect(text).toContain('no next time');
+      expect(text).not.toContain('requeue');
+    }
+    expect(texts[0]).toContain('1 is held up');
+    await started();
+    expect(await follow(texts[1] ?? '', 'discard')).not.toContain('This ends');
+    expect(await read('doctor')).not.toContain('digest');
+    expect(await runAfter('1d')).toEqual(['02T07']);
+  });
+});
+
+test('a job that has left out repeat is traced to a discard, because a requeue would be refused again', async () => {
+  await started({ repeat: false });
+  const text = await read('trace', 't1');
+  expect(text).not.toContain('requeue');
+  expect(await follow(text, 'discard')).toContain('1 discarded');
+});
+
+describe('maintain', () => {
+  const lanesOf = ({ blobs }: Pager) => blobs.filter((blob) => 'Backlog' in blob && 'lane' in blob);
+  const pagerOf = (variables = {}) => new Pager(box.url, { RELAYBOX_METRICS: 'full', ...variables });
+
+  test('pages nobody for a healthy schedule, and counts it as no backlog', async () => {
+    await started();
+    await runAfter('1d');
+    await box.advance('12h');
+    const pager = pagerOf();
+    expect(await pager.cycles(8)).toEqual([]);
+    expect(lanesOf(pager)).toMatchObject([{ lane: 'digest', Backlog: 0, OldestDueAgeSeconds: 0 }]);
+  });
+
+  test('pages for a broken schedule', async () => {
+    await started({ payload: { zone: 'Mars' } });
+    const cause = expect.stringContaining('A schedule of digest has no next time');
+    expect(await pagerOf().cycles(2)).toMatchObject([{ alarm: 'FailureCause', cause }]);
+  });
+
+  test('pages for a schedule that its handler no longer has', async () => {
+    await started();
+    await box.query(
+      "UPDATE inbox_lanes SET last_claim_at_utc = now() - interval '1 hour' WHERE message_type = $1",
+      [TIMERS],
+    );
+    const cause = expect.stringContaining('the handler has no schedule');
+    expect(await pagerOf().cycles(8)).toMatchObject([{ cause }]);
+  });
+
+  test("discards a schedule's old Failed runs, and leaves the schedule", async () => {
+    const failing = inboxHandler({ messageType: 'digest', schedule: atSeven }, () =>
+      Promise.reject(new Rejected('no')),
+    );
+    await started();
+    await runAfter('1d', failing);
+    await box.query("UPDATE inbox_messages SET processed_at_utc = now() - interval '3 days' WHERE state = 3");
+    await pagerOf({ RELAYBOX_FAILED_RETENTION_DAYS: '2' }).cycles();
+    expect(await read('list', '--state', 'discarded', '--type', 'digest')).toContain(
+      'Discarded by retention',
+    );
+    expect(await runAfter('1d')).toEqual(['03T07']);
+  });
+});
+
+test("the laptop's terminal tells of a schedule, its run and its cancel, and of no timer", async () => {
+  const lines: string[] = [];
+  Reflect.set(globalThis, STEP_LISTENER, (steps: readonly Step[]) => lines.push(...stepLines(steps)));
+  onTestFinished(() => void Reflect.deleteProperty(globalThis, STEP_LISTENER));
+  await started();
+  await runAfter('1d');
+  await request(({ inbox }) => inbox.cancel(key));
+  expect(lines.map((line) => line.replace(/[\da-f-]{36} /, ''))).toEqual([
+    'digest added to the inbox as a schedule',
+    'digest handled, as the run for 2035-01-02T07:00:00.000Z',
+    'digest with job key t1 cancelled, and removed from the inbox',
+  ]);
+});
 
 describe('replay', () => {
   test("refuses a schedule's timers, and replays its runs", async () => {

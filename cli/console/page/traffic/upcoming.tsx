@@ -1,5 +1,5 @@
 import type { LaneTraffic, TrafficResponse } from '../../../../shared/operations/responses/index.ts';
-import { amount, laneLabel, plural } from '../../../../shared/operations/wording/format.ts';
+import { amount, laneTitle, plural } from '../../../../shared/operations/wording/format.ts';
 import { overTime } from '../../../../shared/operations/wording/traffic.ts';
 import { useAsk } from '../api.ts';
 import { counts, moment } from '../chart/axes.ts';
@@ -40,9 +40,9 @@ function DueChart(answer: TrafficResponse) {
         </p>
       </Card>
     );
-  const names = lanes.map(({ lane }) => laneLabel(lane));
+  const names = lanes.map(({ lane }) => laneTitle(lane));
   const series = HUES.flatMap((hue, at) =>
-    lanes[at] ? seriesOf(shortName(laneLabel(lanes[at].lane), 30, names), hue, [lanes[at]]) : [],
+    lanes[at] ? seriesOf(shortName(laneTitle(lanes[at].lane), 30, names), hue, [lanes[at]]) : [],
   );
   const others = lanes.slice(HUES.length);
   if (others.length > 0) series.push(seriesOf(plural(others.length, 'other'), 'grey', others));
