@@ -201,3 +201,18 @@ test("in a clone, a failure shows the application's frames, and none of Relaybox
   narrator.invocation({ functionName: 'Api', event: {}, ms: 1, error });
   expect(filesIn(lines)).toEqual(yours);
 });
+
+test.each([
+  ['a broken schedule', 'A schedule has no next time, and is tried again every hour', 'It has no next time'],
+  ['a job without repeat', 'A message failed and will not be retried', 'repeat was refused: it must be true'],
+])('the failure of %s is told without a requeue, which would not help', (_, message, reason) => {
+  const about = { event: 'MessageFailed', messageType: 'digest', messageId: 'm-1' };
+  const lines = listening().hear({ level: 'ERROR', message, ...about, reason });
+  expect(lines).toEqual([expect.stringContaining(reason)]);
+});
+
+test('the warning about a missing handler names a schedule in the words of the application', () => {
+  const { narrator, lines } = listening();
+  narrator.unhandled('shop', 'relaybox.schedule:digest');
+  expect(lines).toEqual([expect.stringContaining('no handler with a schedule for "digest"')]);
+});
