@@ -1,44 +1,54 @@
--- `inbox.add`. Takes a JSON array of checked rows, and returns the row ids that it added. It follows ingest's steps, in
--- ingest's order: lock the keys, number the rows as they are listed, and insert them by identity. If two sessions insert
--- one key or message, the second waits and gets a duplicate key. XACT_ABORT OFF keeps the caller's transaction usable then.
--- These fields are optional:
+-- `inbox.add`. Takes a JSON array of checked rows, each with its place `n`. Returns an outcome for each, in that order:
+-- `added`, `skipped`, or for a duplicate that differs, `otherPayload` or `otherType`. It refuses a @version that it does not know.
+--
+-- It follows ingest's steps, in ingest's order: lock the keys, number the rows as they are listed, and insert them by
+-- identity. If two sessions insert one key or message, the second waits and gets a duplicate key. XACT_ABORT OFF keeps the
+-- caller's transaction usable then. These fields are optional:
 --   `alsoLock`   of the first row: keys that the transaction will need later. They join the one sorted lock
---   `ifDiffers`  an id to return if the row is a duplicate with another type or payload. An erased payload is not compared
---   `ifOtherType`  an id to return in place of that one, if the type differs
---   `delayMs`, `sendAt`  when the row is due. A call with such a row also passes @delayed, only so that every earlier
---                body refuses the call. It would ignore the two fields, and the message would run at once
+--   `delayMs`, `sendAt`  when the row is due. Of both, the earlier counts
 --   `job`        `replaces` or `yields`, for a job with a `jobKey`. The first removes the key's unclaimed job. The second is
---                left out if any job waits. A call with such a row passes @jobs, for the same reason
+--                skipped if any job waits, or if a cancel has ended the key's claimed timer
+--   `keepsTime`  the job is due no later than the one that it replaces
+--   `replayOf`   the sequence of a replayed message. Its job does not yield to one that it or an earlier message has added
+--
+-- Release 0.18.0 passes no @version, and may pass @delayed or @jobs. It gets the `id` of each added row, and the `ifDiffers`
+-- or `ifOtherType` of a duplicate that differs.
+--
 -- A job with a `jobKey` is an ordered message whose source starts with 'relaybox-job:', and it may have a due time.
-CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_inbox_add] @messages NVARCHAR(MAX), @delayed BIT = 0, @jobs BIT = 0
+CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_inbox_add] @messages NVARCHAR(MAX), @delayed BIT = 0, @jobs BIT = 0, @version INT = NULL
 AS
 BEGIN
   SET NOCOUNT ON;
   SET XACT_ABORT OFF;
+  IF @version <> 2 THROW 51206, N'Relaybox: relaybox_inbox_add does not know this version of the request', 1;
   IF @@TRANCOUNT = 0 THROW 51201, N'Relaybox: inbox.add needs a transaction', 1;
   DECLARE @noHead BIGINT = 9223372036854775807, @digest BINARY(32), @key BINARY(32), @n INT, @sequence BIGINT,
-    @type NVARCHAR(200), @lane BINARY(32), @tries INT, @now DATETIMEOFFSET, @id UNIQUEIDENTIFIER, @job NVARCHAR(20);
+    @type NVARCHAR(200), @lane BINARY(32), @tries INT, @now DATETIMEOFFSET, @id UNIQUEIDENTIFIER, @job NVARCHAR(20),
+    @delayMs BIGINT, @sendAt DATETIMEOFFSET, @due DATETIMEOFFSET, @mayWait BIT, @keepsTime BIT, @replayOf BIGINT, @isTimer BIT,
+    @progress NVARCHAR(4000), @oldSequence BIGINT, @oldCreated DATETIMEOFFSET, @oldDue DATETIMEOFFSET;
   DECLARE @waiting TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY);
-  DECLARE @replaced TABLE ([By] UNIQUEIDENTIFIER NOT NULL, [Sequence] BIGINT NOT NULL, [CreatedAtUtc] DATETIMEOFFSET NOT NULL,
-    [NextAttemptAtUtc] DATETIMEOFFSET NULL);
+  DECLARE @timers TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY, [Sequence] BIGINT NOT NULL, [Progress] NVARCHAR(4000) NULL);
+  DECLARE @replaced TABLE ([Sequence] BIGINT NOT NULL, [CreatedAtUtc] DATETIMEOFFSET NOT NULL, [NextAttemptAtUtc] DATETIMEOFFSET NULL);
   DECLARE @input TABLE ([Identity] BINARY(32) NOT NULL, [n] INT NOT NULL UNIQUE, [KeyDigest] BINARY(32) NULL, [LaneDigest] BINARY(32) NOT NULL,
     [Id] UNIQUEIDENTIFIER NOT NULL, [Consumer] NVARCHAR(200) NOT NULL, [Source] NVARCHAR(200) NOT NULL,
     [ExternalMessageId] NVARCHAR(300) NOT NULL, [MessageType] NVARCHAR(200) NOT NULL, [Payload] NVARCHAR(MAX) NOT NULL,
     [Headers] NVARCHAR(MAX) NULL, [CorrelationId] NVARCHAR(200) NULL, [PartitionKey] NVARCHAR(200) NULL, [MaxRetries] INT NOT NULL,
-    [LastError] NVARCHAR(MAX) NULL, [IfDiffers] UNIQUEIDENTIFIER NULL, [Sequence] BIGINT NULL, [Result] UNIQUEIDENTIFIER NULL,
+    [LastError] NVARCHAR(MAX) NULL, [IfDiffers] UNIQUEIDENTIFIER NULL, [Sequence] BIGINT NULL, [Outcome] NVARCHAR(20) NULL,
     [DelayMs] BIGINT NULL, [SendAt] DATETIMEOFFSET NULL, [IfOtherType] UNIQUEIDENTIFIER NULL, [Job] NVARCHAR(20) NULL,
-    PRIMARY KEY ([Identity], [n]));
+    [KeepsTime] BIT NULL, [ReplayOf] BIGINT NULL, [DueAt] DATETIMEOFFSET NULL, PRIMARY KEY ([Identity], [n]));
   DECLARE @keys TABLE ([KeyDigest] BINARY(32) NOT NULL INDEX [ByKey] CLUSTERED, [Consumer] NVARCHAR(200) NOT NULL,
     [Source] NVARCHAR(200) NOT NULL, [PartitionKey] NVARCHAR(200) NOT NULL);
   INSERT INTO @input ([Identity], [KeyDigest], [LaneDigest], [n], [Id], [Consumer], [Source], [ExternalMessageId], [MessageType],
-    [Payload], [Headers], [CorrelationId], [PartitionKey], [MaxRetries], [LastError], [IfDiffers], [DelayMs], [SendAt], [IfOtherType], [Job])
+    [Payload], [Headers], [CorrelationId], [PartitionKey], [MaxRetries], [LastError], [IfDiffers], [DelayMs], [SendAt], [IfOtherType], [Job],
+    [KeepsTime], [ReplayOf])
   SELECT {{inbox_identity}}, {{inbox_key}}, {{inbox_lane}}, g.*
   FROM OPENJSON(@messages) WITH ([n] INT '$.n', [Id] UNIQUEIDENTIFIER '$.id', [Consumer] NVARCHAR(200) '$.consumer',
     [Source] NVARCHAR(200) '$.source', [ExternalMessageId] NVARCHAR(300) '$.externalMessageId', [MessageType] NVARCHAR(200) '$.messageType',
     [Payload] NVARCHAR(MAX) '$.payload', [Headers] NVARCHAR(MAX) '$.headers', [CorrelationId] NVARCHAR(200) '$.correlationId',
     [PartitionKey] NVARCHAR(200) '$.partitionKey', [MaxRetries] INT '$.maxRetries', [LastError] NVARCHAR(MAX) '$.failedReason',
     [IfDiffers] UNIQUEIDENTIFIER '$.ifDiffers', [DelayMs] BIGINT '$.delayMs', [SendAt] DATETIMEOFFSET '$.sendAt',
-    [IfOtherType] UNIQUEIDENTIFIER '$.ifOtherType', [Job] NVARCHAR(20) '$.job') AS g;
+    [IfOtherType] UNIQUEIDENTIFIER '$.ifOtherType', [Job] NVARCHAR(20) '$.job', [KeepsTime] BIT '$.keepsTime',
+    [ReplayOf] BIGINT '$.replayOf') AS g;
   INSERT INTO @keys ([KeyDigest], [Consumer], [Source], [PartitionKey])
   SELECT r.[KeyDigest], r.[Consumer], r.[Source], r.[PartitionKey] FROM @input AS r WHERE r.[KeyDigest] IS NOT NULL;
   INSERT INTO @keys ([KeyDigest], [Consumer], [Source], [PartitionKey])
@@ -90,20 +100,22 @@ BEGIN
     BEGIN
       IF NOT EXISTS (SELECT 1 FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK) WHERE i.[Identity] = @digest)
       BEGIN
-        SELECT TOP (1) @n = r.[n], @key = r.[KeyDigest], @sequence = r.[Sequence], @type = r.[MessageType], @lane = r.[LaneDigest]
+        SELECT TOP (1) @n = r.[n], @key = r.[KeyDigest], @sequence = r.[Sequence], @type = r.[MessageType], @lane = r.[LaneDigest],
+          @delayMs = r.[DelayMs], @sendAt = r.[SendAt],
+          @mayWait = IIF(r.[LastError] IS NULL AND (r.[PartitionKey] IS NULL OR r.[Job] IS NOT NULL), 1, 0)
         FROM @input AS r WHERE r.[Identity] = @digest ORDER BY r.[n];
         SET @now = TODATETIMEOFFSET(SYSUTCDATETIME(), 0);
+        SET @due = DATEADD(millisecond, CONVERT(INT, @delayMs % 1000), DATEADD(second, CONVERT(INT, @delayMs / 1000), @now));
+        IF @due IS NULL OR @sendAt < @due SET @due = @sendAt;
+        IF @due <= @now OR @mayWait = 0 SET @due = NULL;
         BEGIN TRY
           INSERT INTO {{inbox}} ([Id], [Consumer], [Source], [ExternalMessageId], [MessageType], [Payload], [Headers], [CorrelationId],
             [PartitionKey], [MaxRetries], [LastError], [Sequence], [CreatedAtUtc], [State], [ProcessedAtUtc], [NextAttemptAtUtc])
           SELECT r.[Id], r.[Consumer], r.[Source], r.[ExternalMessageId], r.[MessageType], r.[Payload], r.[Headers], r.[CorrelationId],
             r.[PartitionKey], r.[MaxRetries], r.[LastError], r.[Sequence], @now,
-            IIF(r.[LastError] IS NULL, 0, 3), IIF(r.[LastError] IS NULL, NULL, @now),
-            CASE WHEN r.[LastError] IS NOT NULL OR (r.[PartitionKey] IS NOT NULL AND r.[Job] IS NULL) THEN NULL
-              WHEN r.[SendAt] > @now THEN r.[SendAt]
-              WHEN r.[DelayMs] > 0 THEN DATEADD(millisecond, CONVERT(INT, r.[DelayMs] % 1000), DATEADD(second, CONVERT(INT, r.[DelayMs] / 1000), @now)) END
+            IIF(r.[LastError] IS NULL, 0, 3), IIF(r.[LastError] IS NULL, NULL, @now), @due
           FROM @input AS r WHERE r.[n] = @n;
-          UPDATE @input SET [Result] = [Id] WHERE [n] = @n;
+          UPDATE @input SET [Outcome] = N'added', [DueAt] = @due WHERE [n] = @n;
           UPDATE k SET [HeadSequence] = @sequence, [HeadType] = @type, [LaneDigest] = @lane
           FROM {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE k.[KeyDigest] = @key AND @sequence < k.[HeadSequence];
         END TRY
@@ -119,50 +131,83 @@ BEGIN
       SET @digest = (SELECT MIN(r.[Identity]) FROM @input AS r WHERE r.[Identity] > @digest);
     END;
 
-    UPDATE r SET [Result] = IIF(CONVERT(VARBINARY(400), i.[MessageType]) <> CONVERT(VARBINARY(400), r.[MessageType]),
-      ISNULL(r.[IfOtherType], r.[IfDiffers]), r.[IfDiffers])
+    -- An erased payload is not compared.
+    UPDATE r SET [Outcome] = IIF(CONVERT(VARBINARY(400), i.[MessageType]) <> CONVERT(VARBINARY(400), r.[MessageType]), N'otherType', N'otherPayload')
     FROM @input AS r INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK) ON i.[Identity] = r.[Identity]
-    WHERE r.[Result] IS NULL AND ((i.[ErasedAtUtc] IS NULL AND CONVERT(VARBINARY(MAX), i.[Payload]) <> CONVERT(VARBINARY(MAX), r.[Payload]))
+    WHERE r.[Outcome] IS NULL AND ((i.[ErasedAtUtc] IS NULL AND CONVERT(VARBINARY(MAX), i.[Payload]) <> CONVERT(VARBINARY(MAX), r.[Payload]))
       OR CONVERT(VARBINARY(400), i.[MessageType]) <> CONVERT(VARBINARY(400), r.[MessageType]));
 
-    -- Each job is stored by now, at the end of its key. They go as they are listed, so the last one of a key wins.
-    SET @n = (SELECT MIN(r.[n]) FROM @input AS r WHERE r.[Job] IS NOT NULL);
+    -- Each new job is stored by now, at the end of its key. They go as they are listed, so the last one of a key wins.
+    -- A schedule's run can be a duplicate, because its id comes from its time. It then replaces nothing.
+    SET @n = (SELECT MIN(r.[n]) FROM @input AS r WHERE r.[Job] IS NOT NULL AND r.[Outcome] = N'added');
     WHILE @n IS NOT NULL
     BEGIN
-      SELECT @id = r.[Id], @key = r.[KeyDigest], @sequence = r.[Sequence], @job = r.[Job] FROM @input AS r WHERE r.[n] = @n;
+      SELECT @id = r.[Id], @key = r.[KeyDigest], @sequence = r.[Sequence], @job = r.[Job], @due = r.[DueAt],
+        @keepsTime = r.[KeepsTime], @replayOf = r.[ReplayOf],
+        @isTimer = IIF(r.[Source] COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%', 1, 0)
+      FROM @input AS r WHERE r.[n] = @n;
       DELETE FROM @waiting;
+      DELETE FROM @timers;
       DELETE FROM @replaced;
       -- This reads only the index. A lookup of the running job's row could deadlock with its mark.
       INSERT INTO @waiting ([Id])
       SELECT i.[Id] FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
       WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[State] = 0 AND i.[Sequence] < @sequence;
-      IF @job = N'replaces'
+
+      IF @isTimer = 1
       BEGIN
-        -- Only a job that was never claimed may go. Any other may have called a provider under its id.
-        DELETE i OUTPUT @id, deleted.[Sequence], deleted.[CreatedAtUtc], deleted.[NextAttemptAtUtc]
-        INTO @replaced ([By], [Sequence], [CreatedAtUtc], [NextAttemptAtUtc])
+        -- The headers are read by the primary key, whose entry a mark does not change.
+        INSERT INTO @timers ([Id], [Sequence])
+        SELECT i.[Id], i.[Sequence] FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
+        WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[Sequence] < @sequence;
+        UPDATE t SET [Progress] = JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-schedule"')
+        FROM @timers AS t INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = t.[Id];
+        -- A new timer goes on from where the key's last one was.
+        SET @progress = (SELECT TOP (1) t.[Progress] FROM @timers AS t ORDER BY t.[Sequence] DESC);
+        IF @job = N'replaces' AND @progress <> N'ended'
+          UPDATE i SET [Headers] = JSON_MODIFY(ISNULL(i.[Headers], N'{}'), '$."relaybox-schedule"', @progress)
+          FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @id;
+      END;
+
+      -- Only a job that was never claimed may go. Any other may have called a provider under its id.
+      IF @job = N'replaces' OR @replayOf IS NOT NULL
+        DELETE i OUTPUT deleted.[Sequence], deleted.[CreatedAtUtc], deleted.[NextAttemptAtUtc]
+        INTO @replaced ([Sequence], [CreatedAtUtc], [NextAttemptAtUtc])
         FROM @waiting AS w INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = w.[Id]
         WHERE 1 = CASE WHEN i.[State] = 0 AND i.[LastError] IS NULL AND i.[Attempts] IS NULL AND i.[AttemptStartedAtUtc] IS NULL
-          AND ISNULL(i.[Replays], 0) = 0 THEN 1 ELSE 0 END;
+          AND ISNULL(i.[Replays], 0) = 0 AND (@job = N'replaces'
+            OR TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) <= @replayOf)
+          THEN 1 ELSE 0 END;
+      SET @oldSequence = NULL;
+      SELECT TOP (1) @oldSequence = o.[Sequence], @oldCreated = o.[CreatedAtUtc], @oldDue = o.[NextAttemptAtUtc]
+      FROM @replaced AS o ORDER BY o.[Sequence];
+
+      IF @oldSequence IS NOT NULL
+      BEGIN
         -- A due job hands on its turn and its age, or a busy key would stay at the end of a backlog.
         SET @now = TODATETIMEOFFSET(SYSUTCDATETIME(), 0);
-        UPDATE i SET [Sequence] = o.[Sequence], [CreatedAtUtc] = o.[CreatedAtUtc], [NextAttemptAtUtc] = o.[NextAttemptAtUtc]
-        FROM @replaced AS o INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = o.[By]
-        WHERE 1 = CASE WHEN i.[NextAttemptAtUtc] IS NULL AND ISNULL(o.[NextAttemptAtUtc], @now) <= @now THEN 1 ELSE 0 END;
+        IF ISNULL(@oldDue, @now) <= @now AND (@due IS NULL OR @keepsTime = 1)
+          UPDATE i SET [Sequence] = @oldSequence, [CreatedAtUtc] = @oldCreated, [NextAttemptAtUtc] = @oldDue
+          FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @id;
+        ELSE IF @keepsTime = 1 AND @oldDue < @due
+          UPDATE i SET [NextAttemptAtUtc] = @oldDue
+          FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @id;
       END;
-      IF @job = N'yields' AND (EXISTS (SELECT 1 FROM @waiting AS w) OR EXISTS (
+      IF @oldSequence IS NULL AND @job = N'yields' AND (EXISTS (SELECT 1 FROM @waiting AS w)
+        OR EXISTS (SELECT 1 FROM @timers AS t WHERE t.[Progress] = N'ended')
+        OR EXISTS (
           SELECT 1 FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_blocking}}), FORCESEEK)
           WHERE i.[BlocksKey] = 1 AND i.[KeyDigest] = @key AND i.[State] = 3))
       BEGIN
         DELETE i FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @id;
-        UPDATE @input SET [Result] = NULL WHERE [n] = @n;
+        UPDATE @input SET [Outcome] = N'skipped' WHERE [n] = @n;
       END;
       UPDATE k SET [HeadSequence] = h.[Sequence], [NextAttemptAtUtc] = h.[NextAttemptAtUtc]
       FROM {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) CROSS JOIN (
         SELECT TOP (1) i.[Sequence], i.[NextAttemptAtUtc] FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
         WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[State] IN (0, 1, 3) ORDER BY i.[Sequence]
       ) AS h WHERE k.[KeyDigest] = @key AND 1 = CASE WHEN k.[Blocked] = 0 THEN 1 ELSE 0 END;
-      SET @n = (SELECT MIN(r.[n]) FROM @input AS r WHERE r.[Job] IS NOT NULL AND r.[n] > @n);
+      SET @n = (SELECT MIN(r.[n]) FROM @input AS r WHERE r.[Job] IS NOT NULL AND r.[Outcome] = N'added' AND r.[n] > @n);
     END;
 
     DELETE k FROM (SELECT DISTINCT w.[KeyDigest] FROM @keys AS w) AS g
@@ -172,5 +217,11 @@ BEGIN
     IF XACT_STATE() = 1 ROLLBACK TRANSACTION relaybox_inbox_add;
     THROW;
   END CATCH;
-  SELECT LOWER(CONVERT(NVARCHAR(36), r.[Result])) AS [id] FROM @input AS r WHERE r.[Result] IS NOT NULL;
+  IF @version IS NOT NULL
+    SELECT ISNULL(r.[Outcome], N'skipped') AS [outcome] FROM @input AS r ORDER BY r.[n];
+  ELSE
+    SELECT LOWER(CONVERT(NVARCHAR(36), a.[Result])) AS [id] FROM (
+      SELECT CASE r.[Outcome] WHEN N'added' THEN r.[Id] WHEN N'otherType' THEN ISNULL(r.[IfOtherType], r.[IfDiffers])
+        WHEN N'otherPayload' THEN r.[IfDiffers] END AS [Result] FROM @input AS r
+    ) AS a WHERE a.[Result] IS NOT NULL;
 END;

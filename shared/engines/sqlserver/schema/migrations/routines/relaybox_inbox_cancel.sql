@@ -1,98 +1,158 @@
--- `inbox.cancel`. Takes the message's identity as JSON. A claim skips locked rows. So a row that is still not due once the
--- delete has locked it has not been claimed, and will not be until this transaction ends.
--- With @jobs it takes a `jobKey`. Every earlier body refuses that parameter. It would answer `unknown`.
-CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_inbox_cancel] @message NVARCHAR(MAX), @jobs BIT = 0
+-- `inbox.cancel`. Takes a message as JSON, and returns the outcome. It refuses a @version that it does not know.
+-- The message has a consumer, a source, and these fields:
+--   `externalMessageId` or `partitionKey`  the first for an id, and the second for a `jobKey`
+--   `replayOf`  in a replay, the sequence of the replayed message. Only a keyed job that it or an earlier one added may go
+-- Release 0.18.0 passes no @version, and passes @jobs with a `jobKey`.
+--
+-- A claim skips locked rows. So a row that is still not due once the delete has locked it has not been claimed, and will
+-- not be until this transaction ends.
+CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_inbox_cancel] @message NVARCHAR(MAX), @jobs BIT = 0, @version INT = NULL
 AS
 BEGIN
   SET NOCOUNT ON;
+  IF @version <> 2 THROW 51206, N'Relaybox: relaybox_inbox_cancel does not know this version of the request', 1;
   IF @@TRANCOUNT = 0 THROW 51201, N'Relaybox: inbox.cancel needs a transaction', 1;
   DECLARE @outcome NVARCHAR(20) = N'unknown', @digest BINARY(32), @id UNIQUEIDENTIFIER, @due DATETIMEOFFSET, @deleted INT,
-    @error INT, @got INT, @name NVARCHAR(255);
-  IF @jobs = 1
+    @error INT, @got INT, @name NVARCHAR(255), @consumer NVARCHAR(200), @source NVARCHAR(200), @externalId NVARCHAR(300),
+    @partitionKey NVARCHAR(200), @replayOf BIGINT, @jobId UNIQUEIDENTIFIER, @key BINARY(32), @tries INT,
+    @head UNIQUEIDENTIFIER, @sequence BIGINT, @type NVARCHAR(200), @lane BINARY(32), @state INT;
+  DECLARE @keys TABLE ([KeyDigest] BINARY(32) NOT NULL PRIMARY KEY, [Source] NVARCHAR(200) NOT NULL);
+  DECLARE @waiting TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY);
+  SELECT @digest = {{inbox_identity}}, @consumer = g.[Consumer], @source = g.[Source], @externalId = g.[ExternalMessageId],
+    @partitionKey = CASE WHEN g.[ExternalMessageId] IS NULL THEN g.[PartitionKey] END, @replayOf = g.[ReplayOf]
+  FROM OPENJSON(@message) WITH ([Consumer] NVARCHAR(200) '$.consumer', [Source] NVARCHAR(200) '$.source',
+    [ExternalMessageId] NVARCHAR(300) '$.externalMessageId', [PartitionKey] NVARCHAR(200) '$.partitionKey',
+    [ReplayOf] BIGINT '$.replayOf') AS g;
+
+  IF @externalId IS NOT NULL
   BEGIN
-    SET XACT_ABORT OFF;
-    DECLARE @key BINARY(32), @consumer NVARCHAR(200), @source NVARCHAR(200), @partitionKey NVARCHAR(200), @tries INT = 0;
-    DECLARE @waiting TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY);
-    -- Ordered messages have keys too, and no producer may remove those.
-    SELECT @key = {{inbox_key}}, @consumer = g.[Consumer], @source = g.[Source], @partitionKey = g.[PartitionKey]
-    FROM OPENJSON(@message) WITH ([Consumer] NVARCHAR(200) '$.consumer', [Source] NVARCHAR(200) '$.source',
-      [PartitionKey] NVARCHAR(200) '$.partitionKey') AS g
-    WHERE g.[Source] COLLATE {{binary}} LIKE N'relaybox-job:%';
+    -- Cancels of one message take turns, even while it has no row, so the last move wins.
+    SET @name = CONCAT(N'relaybox inbox ', CONVERT(NVARCHAR(64), @digest, 2));
+    EXEC @got = sys.sp_getapplock @Resource = @name, @LockMode = 'Exclusive', @LockOwner = 'Transaction';
+    IF @got = -3 THROW 51205, N'Relaybox: deadlock with another transaction that cancels the same id. Roll back and try again', 1;
+    IF @got < 0 THROW 51202, N'Relaybox: timed out waiting for another transaction that cancels the same id', 1;
+    -- Only a job that has never run may go. Every other row must stay, to recognise its duplicates. A refunded attempt leaves
+    -- RetryCount at 0, but it leaves an error or a history. Another program's row that is due from its creation has no delay,
+    -- even if that program's clock is ahead.
+    SELECT @outcome = N'too-late', @id = i.[Id],
+      @due = IIF(i.[State] = 0 AND i.[RetryCount] = 0 AND i.[LastError] IS NULL AND i.[Attempts] IS NULL AND ISNULL(i.[Replays], 0) = 0
+        AND i.[PartitionKey] IS NULL AND i.[NextAttemptAtUtc] > i.[CreatedAtUtc], i.[NextAttemptAtUtc], NULL)
+    FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Identity] = @digest;
+    IF @@ERROR <> 0 RETURN;
+    IF @due > TODATETIMEOFFSET(SYSUTCDATETIME(), 0)
+    BEGIN
+      SAVE TRANSACTION relaybox_inbox_cancel;
+      -- The CASE keeps the optimizer to the primary key.
+      DELETE i FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK)
+      WHERE i.[Id] = @id AND 1 = CASE WHEN i.[State] = 0 AND i.[RetryCount] = 0 AND i.[NextAttemptAtUtc] = @due THEN 1 ELSE 0 END;
+      SELECT @deleted = @@ROWCOUNT, @error = @@ERROR;
+      IF @error <> 0 RETURN;
+      IF @deleted = 1 AND @due > TODATETIMEOFFSET(SYSUTCDATETIME(), 0) SET @outcome = N'cancelled';
+      ELSE ROLLBACK TRANSACTION relaybox_inbox_cancel;
+    END;
+
+    -- The id that `add` has returned for a `jobKey` is the row's own. Texts are compared as bytes, because collations
+    -- ignore case and trailing spaces.
+    IF @outcome = N'unknown' AND CONVERT(VARBINARY(400), @source) = CONVERT(VARBINARY(400), N'self')
+      SET @jobId = TRY_CONVERT(UNIQUEIDENTIFIER, @externalId);
+    IF @jobId IS NOT NULL
+    BEGIN
+      SELECT @source = i.[Source], @partitionKey = i.[PartitionKey]
+      FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK)
+      WHERE i.[Id] = @jobId AND CONVERT(VARBINARY(400), ISNULL(i.[Consumer], N'')) = CONVERT(VARBINARY(400), @consumer)
+        AND CONVERT(VARBINARY(600), i.[ExternalMessageId]) = CONVERT(VARBINARY(600), @externalId);
+      IF @@ERROR <> 0 RETURN;
+    END;
+  END;
+
+  -- Ordered messages have keys too, and no producer may remove those.
+  IF @partitionKey IS NOT NULL AND @source COLLATE {{binary}} LIKE N'relaybox-job:%'
+  BEGIN
+    -- A key names its job, and the timer of its schedule. A timer's source is 18 characters longer, and a type that is
+    -- too long for it has no timer.
+    INSERT INTO @keys ([KeyDigest], [Source])
+    SELECT {{inbox_key}}, g.[Source] FROM (SELECT @consumer AS [Consumer], @source AS [Source], @partitionKey AS [PartitionKey]) AS g;
+    IF @jobId IS NULL AND DATALENGTH(@source) / 2 + 18 <= 200
+    BEGIN
+      SET @source = STUFF(@source, 1, LEN(N'relaybox-job:'), N'relaybox-job:relaybox.schedule:');
+      INSERT INTO @keys ([KeyDigest], [Source])
+      SELECT {{inbox_key}}, g.[Source] FROM (SELECT @consumer AS [Consumer], @source AS [Source], @partitionKey AS [PartitionKey]) AS g;
+    END;
+
     -- These are the steps of an add that replaces a job, without the new job.
+    SET XACT_ABORT OFF;
     SAVE TRANSACTION relaybox_inbox_cancel;
     BEGIN TRY
+      SET @key = (SELECT MIN(w.[KeyDigest]) FROM @keys AS w);
       WHILE @key IS NOT NULL
       BEGIN
-        UPDATE k SET [LockToken] = k.[LockToken]
-        FROM {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE k.[KeyDigest] = @key;
-        IF @@ROWCOUNT = 1 BREAK;
-        BEGIN TRY
-          INSERT INTO {{keys}} ([KeyDigest], [Consumer], [Source], [PartitionKey], [LaneDigest], [HeadSequence], [HeadType])
-          VALUES (@key, @consumer, @source, @partitionKey, 0x, 0, N'');
-          BREAK;
-        END TRY
-        BEGIN CATCH
-          SET @tries += 1;
-          IF ERROR_NUMBER() NOT IN (2601, 2627) OR @tries = 10 THROW;
-        END CATCH;
+        SET @tries = 0;
+        WHILE 1 = 1
+        BEGIN
+          UPDATE k SET [LockToken] = k.[LockToken]
+          FROM {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE k.[KeyDigest] = @key;
+          IF @@ROWCOUNT = 1 BREAK;
+          BEGIN TRY
+            INSERT INTO {{keys}} ([KeyDigest], [Consumer], [Source], [PartitionKey], [LaneDigest], [HeadSequence], [HeadType])
+            SELECT @key, @consumer, w.[Source], @partitionKey, 0x, 0, N'' FROM @keys AS w WHERE w.[KeyDigest] = @key;
+            BREAK;
+          END TRY
+          BEGIN CATCH
+            SET @tries += 1;
+            IF ERROR_NUMBER() NOT IN (2601, 2627) OR @tries = 10 THROW;
+          END CATCH;
+        END;
+        SET @key = (SELECT MIN(w.[KeyDigest]) FROM @keys AS w WHERE w.[KeyDigest] > @key);
       END;
-      INSERT INTO @waiting ([Id])
-      SELECT i.[Id] FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
-      WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[State] = 0;
-      DELETE i FROM @waiting AS w INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = w.[Id]
-      WHERE 1 = CASE WHEN i.[State] = 0 AND i.[LastError] IS NULL AND i.[Attempts] IS NULL AND i.[AttemptStartedAtUtc] IS NULL
-          AND ISNULL(i.[Replays], 0) = 0 THEN 1 ELSE 0 END;
-      IF @@ROWCOUNT > 0 SET @outcome = N'cancelled';
-      IF EXISTS (
-          SELECT 1 FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_blocking}}), FORCESEEK)
-          WHERE i.[BlocksKey] = 1 AND i.[KeyDigest] = @key AND i.[State] = 3)
-        SET @outcome = N'too-late';
-      ELSE
+
+      SET @key = (SELECT MIN(w.[KeyDigest]) FROM @keys AS w);
+      WHILE @key IS NOT NULL
       BEGIN
-        UPDATE k SET [HeadSequence] = h.[Sequence], [HeadType] = h.[MessageType], [LaneDigest] = h.[LaneDigest],
-          [NextAttemptAtUtc] = h.[NextAttemptAtUtc]
-        FROM {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) CROSS JOIN (
-          SELECT TOP (1) i.[Sequence], i.[MessageType], i.[LaneDigest], i.[NextAttemptAtUtc]
-          FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
-          WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[State] IN (0, 1, 3) ORDER BY i.[Sequence]
-        ) AS h WHERE k.[KeyDigest] = @key;
-        IF @@ROWCOUNT = 1 SET @outcome = N'too-late';
-        ELSE DELETE k FROM {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE k.[KeyDigest] = @key;
+        SELECT @source = w.[Source], @head = NULL, @sequence = 9223372036854775807 FROM @keys AS w WHERE w.[KeyDigest] = @key;
+        DELETE FROM @waiting;
+        INSERT INTO @waiting ([Id])
+        SELECT i.[Id] FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
+        WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[State] = 0;
+        DELETE i FROM @waiting AS w INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = w.[Id]
+        WHERE 1 = CASE WHEN i.[State] = 0 AND i.[LastError] IS NULL AND i.[Attempts] IS NULL AND i.[AttemptStartedAtUtc] IS NULL
+          AND ISNULL(i.[Replays], 0) = 0 AND (@jobId IS NULL OR i.[Id] = @jobId) AND (@replayOf IS NULL
+            OR TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) <= @replayOf)
+          THEN 1 ELSE 0 END;
+        IF @@ROWCOUNT > 0 AND @outcome = N'unknown' SET @outcome = N'cancelled';
+
+        -- The head is the earlier of two rows. A mark can move a job from the first index to the second without its key's
+        -- lock, so they are read in that order.
+        SELECT TOP (1) @head = i.[Id], @sequence = i.[Sequence], @type = i.[MessageType], @lane = i.[LaneDigest], @state = i.[State],
+          @due = i.[NextAttemptAtUtc]
+        FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
+        WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[State] IN (0, 1, 3) ORDER BY i.[Sequence];
+        SELECT TOP (1) @head = i.[Id], @sequence = i.[Sequence], @type = i.[MessageType], @lane = i.[LaneDigest], @state = i.[State]
+        FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_blocking}}), FORCESEEK)
+        WHERE i.[BlocksKey] = 1 AND i.[KeyDigest] = @key AND i.[State] = 3 AND i.[Sequence] <= @sequence ORDER BY i.[Sequence];
+        IF @head IS NULL
+          DELETE k FROM {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE k.[KeyDigest] = @key;
+        ELSE
+        BEGIN
+          UPDATE k SET [HeadSequence] = @sequence, [HeadType] = @type, [LaneDigest] = @lane, [Blocked] = IIF(@state = 3, 1, 0),
+            [NextAttemptAtUtc] = IIF(@state = 3, NULL, @due)
+          FROM {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE k.[KeyDigest] = @key;
+          IF @jobId IS NULL SET @outcome = N'too-late';
+          -- A claimed timer may still add its run. This mark keeps it from adding its successor.
+          IF @source COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%' AND @replayOf IS NULL AND (@jobId IS NULL OR @jobId = @head)
+            UPDATE i SET [Headers] = N'{"relaybox-schedule":"ended"}'
+            FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @head;
+        END;
+        SET @key = (SELECT MIN(w.[KeyDigest]) FROM @keys AS w WHERE w.[KeyDigest] > @key);
       END;
+
+      -- Its job has been claimed, unless another transaction has replaced it while we waited for the key.
+      IF @jobId IS NOT NULL AND @outcome = N'unknown'
+        SELECT @outcome = N'too-late' FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @jobId;
     END TRY
     BEGIN CATCH
       IF XACT_STATE() = 1 ROLLBACK TRANSACTION relaybox_inbox_cancel;
       THROW;
     END CATCH;
-    SELECT @outcome AS [outcome];
-    RETURN;
-  END;
-  SELECT @digest = {{inbox_identity}}
-  FROM OPENJSON(@message) WITH ([Consumer] NVARCHAR(200) '$.consumer', [Source] NVARCHAR(200) '$.source',
-    [ExternalMessageId] NVARCHAR(300) '$.externalMessageId') AS g;
-  -- Cancels of one message take turns, even while it has no row, so the last move wins.
-  SET @name = CONCAT(N'relaybox inbox ', CONVERT(NVARCHAR(64), @digest, 2));
-  EXEC @got = sys.sp_getapplock @Resource = @name, @LockMode = 'Exclusive', @LockOwner = 'Transaction';
-  IF @got = -3 THROW 51205, N'Relaybox: deadlock with another transaction that cancels the same id. Roll back and try again', 1;
-  IF @got < 0 THROW 51202, N'Relaybox: timed out waiting for another transaction that cancels the same id', 1;
-  -- Only a job that has never run may go. Every other row must stay, to recognise its duplicates. A refunded attempt leaves
-  -- RetryCount at 0, but it leaves an error or a history. Another program's row that is due from its creation has no delay,
-  -- even if that program's clock is ahead.
-  SELECT @outcome = N'too-late', @id = i.[Id],
-    @due = IIF(i.[State] = 0 AND i.[RetryCount] = 0 AND i.[LastError] IS NULL AND i.[Attempts] IS NULL AND ISNULL(i.[Replays], 0) = 0
-      AND i.[PartitionKey] IS NULL AND i.[NextAttemptAtUtc] > i.[CreatedAtUtc], i.[NextAttemptAtUtc], NULL)
-  FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Identity] = @digest;
-  IF @@ERROR <> 0 RETURN;
-  IF @due > TODATETIMEOFFSET(SYSUTCDATETIME(), 0)
-  BEGIN
-    SAVE TRANSACTION relaybox_inbox_cancel;
-    -- The CASE keeps the optimizer to the primary key.
-    DELETE i FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK)
-    WHERE i.[Id] = @id AND 1 = CASE WHEN i.[State] = 0 AND i.[RetryCount] = 0 AND i.[NextAttemptAtUtc] = @due THEN 1 ELSE 0 END;
-    SELECT @deleted = @@ROWCOUNT, @error = @@ERROR;
-    IF @error <> 0 RETURN;
-    IF @deleted = 1 AND @due > TODATETIMEOFFSET(SYSUTCDATETIME(), 0) SET @outcome = N'cancelled';
-    ELSE ROLLBACK TRANSACTION relaybox_inbox_cancel;
   END;
   SELECT @outcome AS [outcome];
 END;
