@@ -13,7 +13,9 @@ test('a batch that could wait for several locks in a transaction stops at its fi
   const batches = (await inboxStatements(names)).filter(
     ({ text, transaction }) => transaction && (bare(text).includes('WHILE') || statementsThatLock(text) > 1),
   );
-  const runningOn = batches.filter(({ text }) => !/^\s*BEGIN TRY.*THROW;\s*END CATCH;$/s.test(text));
+  const runningOn = batches.filter(
+    ({ text }) => !/^\s*(?:SET TRANSACTION [^;]*;\s*)?BEGIN TRY.*THROW;\s*END CATCH;$/s.test(text),
+  );
   expect(batches.length).toBeGreaterThan(10);
   expect([...new Set(runningOn.map(({ by }) => by))]).toEqual([]);
 });
