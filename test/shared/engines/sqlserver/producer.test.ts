@@ -1,15 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import { ConfigurationError, MessageRefused } from '../../../../shared/core/errors.ts';
+import { REQUEST_VERSION } from '../../../../shared/engines/common/routines.ts';
 import {
   fromKnex,
   fromKysely,
   fromPrisma,
   fromTypeOrm,
 } from '../../../../shared/engines/sqlserver/adapters.ts';
-import { sqlServerInbox } from '../../../../shared/engines/sqlserver/inbox/add.ts';
+import { sqlServerInbox, UNKNOWN_VERSION } from '../../../../shared/engines/sqlserver/inbox/add.ts';
+import { sqlServerNames } from '../../../../shared/engines/sqlserver/names.ts';
 import { NO_TRANSACTION, sqlServerOutbox } from '../../../../shared/engines/sqlserver/producer.ts';
 import { messageId } from '../../../../shared/message/id.ts';
 import { errorWith } from '../../../support/errors.ts';
+import { procedures } from './columns/schema.ts';
 
 const message = { destination: 'orders', messageType: 'order.placed', payload: { orderId: '1' } };
 const text = "SELECT @p1, @p2, @p1, [a@p1?], N'@p2?' -- @p1?";
@@ -17,35 +20,53 @@ const text = "SELECT @p1, @p2, @p1, [a@p1?], N'@p2?' -- @p1?";
 describe('the inbox on SQL Server', () => {
   const job = { source: 'me', id: 'job', messageType: 'remind', payload: 1 };
 
-  it('passes a second argument only for a delay, and says to migrate if the procedure refuses it', async () => {
-    const tooMany = Object.assign(new Error('Too many arguments specified.'), { number: 8144 });
-    const tx = {
-      query: async (call: string) => (call.endsWith(' @p1;') ? { rows: [] } : Promise.reject(tooMany)),
-    };
-    await sqlServerInbox().add(tx, job);
-    for (const delay of [{ delaySeconds: 1 }, { sendAt: new Date() }])
-      await expect(sqlServerInbox().add(tx, { ...job, ...delay })).rejects.toMatchObject({
-        name: 'SchemaError',
-      });
-  });
+  it.each([8144, 8145, UNKNOWN_VERSION])(
+    'sends its version, and says to migrate after error %i',
+    async (number) => {
+      const calls: string[] = [];
+      const tx = {
+        async query(call: string): Promise<never> {
+          calls.push(call);
+          throw Object.assign(new Error('Refused'), { number });
+        },
+      };
+      const inbox = sqlServerInbox();
+      for (const call of [() => inbox.add(tx, job), () => inbox.cancel(tx, job), () => inbox.get(tx, job)])
+        await expect(call()).rejects.toThrow(/from an earlier release.*relaybox migrate/);
+      expect(calls).toEqual(
+        ['add', 'cancel', 'get'].map((name) => `EXEC [dbo].[relaybox_inbox_${name}] @p1, @version = 2;`),
+      );
+    },
+  );
 
-  it('sends a jobKey in a call that earlier procedures refuse, and then says to migrate', async () => {
-    const tooMany = Object.assign(new Error('Too many arguments specified.'), { number: 8144 });
-    const tx = {
-      query: async (call: string) => (call.includes('@jobs = 1') ? Promise.reject(tooMany) : { rows: [] }),
-    };
-    const keyed = { messageType: 'renew', jobKey: 's1', payload: 1, delaySeconds: 1 };
-    for (const call of [sqlServerInbox().add, sqlServerInbox().cancel])
-      await expect(call(tx, keyed)).rejects.toThrow(/cannot take a jobKey.*relaybox migrate/);
+  it('has procedures that take this version, and refuse any other with that error', () => {
+    const ofInbox = procedures(sqlServerNames()).filter(({ by }) => by.startsWith('relaybox_inbox_'));
+    expect(ofInbox).toHaveLength(3);
+    for (const { by, text } of ofInbox) {
+      const [, version, error] =
+        /IF (?:@version|ISNULL\(@version, 0\)) <> (\d+) THROW (\d+)/.exec(text) ?? [];
+      expect([Number(version), Number(error)], by).toEqual([REQUEST_VERSION, UNKNOWN_VERSION]);
+    }
   });
 
   it('refuses a job for which the procedure reports another type', async () => {
-    const tx = {
-      query: async (_: string, [json]: readonly unknown[] = []) => ({
-        rows: [{ id: JSON.parse(String(json))[0].ifOtherType }],
-      }),
-    };
+    const tx = { query: async () => ({ rows: [{ outcome: 'otherType' }] }) };
     await expect(sqlServerInbox().add(tx, job)).rejects.toThrow('different for each type');
+  });
+
+  it('asks for no status by a name that the procedure would cut short, and keeps its place', async () => {
+    const asked: unknown[] = [];
+    const tx = {
+      async query(_: string, [json]: readonly unknown[] = []) {
+        asked.push(...JSON.parse(String(json)));
+        return { rows: [{ status: 'null' }, { status: '{"id":"job","state":"running","attempts":1}' }] };
+      },
+    };
+    expect(await sqlServerInbox().get(tx, [{ ...job, id: '😀'.repeat(151) }, job])).toEqual([
+      undefined,
+      { id: 'job', state: 'running', attempts: 1 },
+    ]);
+    expect(asked).toEqual([{ n: 0 }, { n: 1, consumer: '', source: 'me', externalMessageId: 'job' }]);
   });
 
   it('does not cancel by an id that the procedure would cut short', async () => {

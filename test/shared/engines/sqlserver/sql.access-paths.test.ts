@@ -2,12 +2,18 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { migrationSql } from '../../../../shared/engines/sqlserver/schema/migration-sql.ts';
 import { inboxStatements } from '../../../support/sqlserver-inbox-statements.ts';
 import { names, outboxStatements, type Sent } from '../../../support/sqlserver-statements.ts';
+import { procedures } from './columns/schema.ts';
 
 // What SQL Server needs to be told, and to find said, so that it goes by the index that a statement is made for. No grammar knows it.
 
 let statements: readonly Sent[] = [];
 beforeAll(async () => {
-  statements = [...(await outboxStatements()), ...(await inboxStatements())];
+  const routines = procedures(names).map(({ by, text }) => ({
+    by,
+    text: text.replace(/--.*/g, ''),
+    values: [],
+  }));
+  statements = [...(await outboxStatements()), ...(await inboxStatements()), ...routines];
 });
 
 /** A table in a FROM or JOIN, and the rest of its subquery or statement. */
@@ -38,6 +44,11 @@ function upToEnd(text: string, from: number): string {
     if (text[at] === ')' && --depth < 0) break;
   }
   return text.slice(from, at);
+}
+
+/** A text without the conditions that `besides` hides from the indexes. */
+function withoutHidden(text: string): string {
+  return text.replace(/1 = CASE WHEN [\s\S]*? THEN 1 ELSE 0 END/g, '');
 }
 
 const all = (): readonly Reference[] => statements.flatMap(references);
@@ -118,13 +129,27 @@ describe('a statement for SQL Server', () => {
         continue;
       seen++;
       // What the other indexes lead with or filter on, those of the .NET package included.
-      const bare = rest.replace(/1 = CASE WHEN [\s\S]*? THEN 1 ELSE 0 END/g, '');
+      const bare = withoutHidden(rest);
       const served = new RegExp(
         `${alias}\\.\\[(?:Destination|Parked|State|ProcessedAtUtc)\\] (?:=|<|>|IN|IS)`,
       );
       expect(bare.slice(bare.indexOf('WHERE')), `${by}: ${rest}`).not.toMatch(served);
     }
     expect(seen).toBeGreaterThan(12);
+  });
+
+  it('that forces a seek among ordered messages names its index: the index of jobs has all of their history', () => {
+    const ordered = all().filter(
+      ({ table, alias, hint, rest }) =>
+        table === names.inbox &&
+        hint.includes('FORCESEEK') &&
+        withoutHidden(rest).includes(`${alias}.[PartitionKey] IS NOT NULL`),
+    );
+    expect(ordered.length).toBeGreaterThan(20);
+    for (const { by, hint, rest } of ordered) {
+      expect(hint, `${by}: ${rest}`).toMatch(/INDEX\(|FORCESEEK\(/);
+      if (hint.includes('_jobs]')) expect(by).toBe('relaybox_inbox_get');
+    }
   });
 
   it('compares a digest of the driver’s as BINARY, as the columns are: else the column is converted, and no index serves', () => {

@@ -54,7 +54,15 @@ describe('the statements and procedures of SQL Server', () => {
       [...batchOf(text).problems].map((problem) => `${by}: ${problem}`),
     );
     expect([...new Set(problems)]).toEqual([]);
-    expect(routines.length).toBeGreaterThanOrEqual(4);
+    expect(routines.length).toBeGreaterThanOrEqual(5);
+  });
+
+  it.each(routines)('declare each variable of $by once, in the case in which it is used', ({ text }) => {
+    const code = text.replace(/--.*/g, '').replace(/@(?:Resource|LockMode|LockOwner) =/g, '');
+    const type =
+      /(@\w+) (?:TABLE|N?VARCHAR|(?:BIG|TINY)?INT|BIT|BINARY|FLOAT|DATETIMEOFFSET|UNIQUEIDENTIFIER)\b/g;
+    const declared = [...code.matchAll(type)].map(([, name]) => name);
+    expect(declared.sort()).toEqual([...new Set(code.match(/(?<!@)@\w+/g))].sort());
   });
 
   it('insert every field of a message', () => {
@@ -78,6 +86,8 @@ describe('the statements and procedures of SQL Server', () => {
     { by: 'inbox.add with a jobKey', parameter: 0, routine: 'relaybox_inbox_add' },
     { by: 'inbox.cancel with a jobKey', parameter: 0, routine: 'relaybox_inbox_cancel' },
     { by: 'inbox.cancel', parameter: 0, routine: 'relaybox_inbox_cancel' },
+    { by: 'inbox.get', parameter: 0, routine: 'relaybox_inbox_get' },
+    { by: 'inbox.get with a jobKey', parameter: 0, routine: 'relaybox_inbox_get' },
   ])('take every field from the JSON that "$by" sends', ({ by, parameter, routine }) => {
     const call = sent.find((one) => one.by === by);
     const [row] = [JSON.parse(String(call?.values[parameter]))].flat();

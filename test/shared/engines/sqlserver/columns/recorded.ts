@@ -1,5 +1,5 @@
 /** Runs SQL Server's code on a stand-in that answers each statement with exactly the columns that it selects. */
-import { addRows, cancelRow } from '../../../../../shared/engines/sqlserver/inbox/add.ts';
+import { addRows, cancelRow, readStatuses } from '../../../../../shared/engines/sqlserver/inbox/add.ts';
 import { ingestRows } from '../../../../../shared/engines/sqlserver/inbox/ingest.ts';
 import { sqlServerOperations } from '../../../../../shared/engines/sqlserver/operations/operations.ts';
 import { sqlServerOutboxStore } from '../../../../../shared/engines/sqlserver/outbox/store.ts';
@@ -65,7 +65,9 @@ export async function allStatements(misses: Miss[]): Promise<Sent[]> {
     ...(await inboxStatements(names, answering)),
     ...(await otherStatements(answering)),
   ];
-  return [...Map.groupBy(sent, ({ text }) => text).values()].flatMap((same) => same.slice(0, 1));
+  // The calls of one procedure differ only in their JSON.
+  const kindOf = ({ by, text }: Sent): string => (text.startsWith('EXEC ') ? by + text : text);
+  return [...Map.groupBy(sent, kindOf).values()].flatMap((same) => same.slice(0, 1));
 }
 
 /** What the recorders leave out, because the tests of locks and plans have no use for it. */
@@ -81,13 +83,20 @@ async function otherStatements(answering: Answering): Promise<Sent[]> {
   await addRows(database('inbox.add with a delay'), names, [
     { ...inboxRow(), delaySeconds: 1, sendAt: '2030-01-01T00:00:00.000Z' },
   ]);
-  await addRows(database('inbox.add with a jobKey'), names, [{ ...message, job: 'replaces' }]);
+  await addRows(database('inbox.add with a jobKey'), names, [
+    { ...message, job: 'yields', keepsTime: true, replayOf: '1' },
+  ]);
   await cancelRow(database('inbox.cancel with a jobKey'), names, {
     consumer: '',
     source: 's',
     partitionKey: 'k',
+    replayOf: '1',
   });
   await cancelRow(database('inbox.cancel'), names, { consumer: '', source: 's', externalMessageId: 'i' });
+  await readStatuses(database('inbox.get'), names, [{ consumer: '', source: 's', externalMessageId: 'i' }]);
+  await readStatuses(database('inbox.get with a jobKey'), names, [
+    { consumer: '', source: 's', partitionKey: 'k' },
+  ]);
 
   const duplicate = Object.assign(new Error('Duplicate key'), { number: 2601 });
   const refusing = database('ingest beside the legacy index', (statement, rows) => {

@@ -5,15 +5,24 @@ import { names, outboxStatements } from '../../../../support/sqlserver-statement
 import { allStatements } from '../columns/recorded.ts';
 import { procedures } from '../columns/schema.ts';
 import { actorsOf, table } from './actors.ts';
+import { locksOf } from './locks.ts';
 import { findings, waitsForJobs } from './rules.ts';
 
 // To add a statement, call its method in statements.ts or inbox-statements.ts, run this file with `--update`, and read
 // the change in locks.txt. `actors.ts` gives it a role by its name.
 
-/** A procedure runs in its caller's transaction. A semicolon in a comment would look like the end of a statement. */
-const cancels = procedures(names)
+/** A semicolon in a comment would look like the end of a statement. */
+const routines = procedures(names).map(({ by, text }) => ({ by, text: text.replace(/--.*/g, '') }));
+
+/** `relaybox_inbox_cancel` gets past this point only if it has locked no row, so each half is a transaction of its own. */
+const KEYED_HALF = /(?=IF @outcome = N'unknown' AND CONVERT)/;
+
+/** A procedure runs in its caller's transaction. */
+const cancels = routines
   .filter(({ by }) => by.endsWith('cancel'))
-  .map(({ by, text }) => ({ by, text: text.replace(/--.*/g, ''), values: [], transaction: by }));
+  .flatMap(({ by, text }) =>
+    text.split(KEYED_HALF).map((half, at) => ({ by, text: half, values: [], transaction: `${by} ${at}` })),
+  );
 const sent = [...(await outboxStatements()), ...(await inboxStatements()), ...cancels];
 const migrations = migrationSql(names);
 const actors = actorsOf(sent, { names, migrations });
@@ -34,6 +43,28 @@ describe('the locks of the statements on SQL Server', () => {
 
   it('make no report wait for an open job', () => {
     expect(waitsOf(reports)).toEqual([]);
+  });
+
+  it('leave none behind after inbox.get, which reads row versions where they are on', () => {
+    const text = routines.find(({ by }) => by === 'relaybox_inbox_get')?.text ?? '';
+    const locks = locksOf(text, true, { names, migrations });
+    expect(new Set(locks.map(({ mode, until }) => `${mode} ${until}`))).toEqual(new Set(['S read']));
+    const hints = [...text.matchAll(/\]\.\[[^\]]*\] AS \w+(?: WITH \((\w+))?/g)].map(([, hint]) => hint);
+    expect(new Set(hints)).toEqual(new Set(['READCOMMITTED']));
+  });
+
+  it("take no row by a lookup from a key's index in a procedure, which could deadlock with a mark", () => {
+    const locks = routines.flatMap(({ text }) => locksOf(text, true, { names, migrations }));
+    const indexed = locks.filter(({ table, index }) => table === 'inbox' && index !== 'pk');
+    expect(new Set(indexed.map(({ index }) => index))).toEqual(new Set(['key', 'blocking', 'jobs']));
+    expect(indexed.filter(({ covered }) => !covered)).toEqual([]);
+  });
+
+  it("are taken at READ COMMITTED by a mark in a handler's transaction that meets a key", () => {
+    const marks = sent.filter(({ by, text }) => /^mark .* or skip$/.test(by) && text.includes(names.keys));
+    expect(marks.length).toBeGreaterThan(2);
+    for (const { by, text } of marks)
+      expect(text, by).toContain('SET TRANSACTION ISOLATION LEVEL READ COMMITTED');
   });
 });
 

@@ -34,6 +34,7 @@ test('a column, default or index counts as missing only for a login that can see
     '[LockToken] of',
     'InboxMessages_default_consumer] of',
     'InboxMessages_ready] is missing',
+    'InboxMessages_jobs] is missing',
   ])
     expect(about(part)?.object).toBe('[dbo].[InboxMessages]');
 });

@@ -131,6 +131,14 @@ describe('migrations for SQL Server', () => {
     }
   });
 
+  it('build each index before a procedure that names it', () => {
+    for (const [at, { name, text }] of steps.entries()) {
+      const earlier = steps.slice(0, at).map((step) => step.text);
+      for (const [, index] of text.matchAll(/INDEX\((\[.*?\])\)/g))
+        expect(earlier.join(), name).toContain(`CREATE INDEX ${index} `);
+    }
+  });
+
   it('leave the .NET package’s identity alone until they are told otherwise', () => {
     expect(steps.filter(({ unlessLegacyIdentity }) => unlessLegacyIdentity).map(({ name }) => name)).toEqual([
       'inbox identity',
