@@ -309,7 +309,7 @@ describe('plain attributes', () => {
     );
   });
 
-  test.each(['{', '[]', '{"relaybox":"1"}'])('with the metadata %s make the record unreadable', async (text) => {
+  test.each(['{', '[]', '{"relaybox":"1"}'])('with the metadata %s make the record unreadable', (text) => {
     const given = raw('SQS')(full, 'plain');
     const messageAttributes = {
       ...given.messageAttributes,
@@ -321,7 +321,7 @@ describe('plain attributes', () => {
 
 test.each(['relaybox', 'plain'] as const)(
   'a topic in the format %s gets no emoji in a String attribute, and the size is that of what is sent',
-  (format) => {
+  async (format) => {
     watchWarnings();
     await fc.assert(
       fc.property(messages, (message) => {

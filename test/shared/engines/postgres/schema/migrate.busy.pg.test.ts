@@ -17,7 +17,7 @@ async function beforeTheUpgrade(change = '') {
     await admin.end();
     await drop();
   });
-  await pool.query(`DROP TABLE relaybox_traffic; DELETE FROM relaybox_schema_version WHERE version >= 15;
+  await pool.query(`DROP TABLE relaybox_traffic; DELETE FROM relaybox_schema_version WHERE version >= 15 AND step <> 'inbox jobs';
     ALTER TABLE inbox_messages DROP attempt_due_at_utc, DROP attempt_started_at_utc, DROP timed_replays; ${change}`);
   return { pool, admin, reader };
 }
@@ -31,7 +31,7 @@ describe('with 60 million rows', () => {
     await expect(admin.migrate({ maxRows: 50_000_000 })).rejects.toThrow(ADVICE);
     expect((await admin.migrate({})).applied).toEqual(
       migrationSteps(postgresNames())
-        .filter(({ version }) => version >= 15)
+        .filter(({ version, name }) => version >= 15 && name !== 'inbox jobs')
         .map(stepKey),
     );
   });
