@@ -60,7 +60,7 @@ describe('the statements and procedures of SQL Server', () => {
   it.each(routines)('declare each variable of $by once, in the case in which it is used', ({ text }) => {
     const code = text.replace(/--.*/g, '').replace(/@(?:Resource|LockMode|LockOwner) =/g, '');
     const type =
-      /(@\w+) (?:TABLE|N?VARCHAR|(?:BIG|TINY)?INT|BIT|BINARY|FLOAT|DATETIMEOFFSET|UNIQUEIDENTIFIER)\b/g;
+      /(@\w+) (?:TABLE|(?:N?VAR)?CHAR|(?:BIG|TINY)?INT|BIT|BINARY|FLOAT|DATETIMEOFFSET|UNIQUEIDENTIFIER)\b/g;
     const declared = [...code.matchAll(type)].map(([, name]) => name);
     expect(declared.sort()).toEqual([...new Set(code.match(/(?<!@)@\w+/g))].sort());
   });
