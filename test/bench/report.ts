@@ -7,6 +7,7 @@ export const tables = {
   publishing: 'Messages a second',
   producing: 'Transactions a second',
   moves: 'Milliseconds',
+  status: 'Milliseconds',
   costs: 'Measured',
   synth: 'Seconds of CPU time',
 } as const;
@@ -91,6 +92,19 @@ export interface BurstResult {
 
 export type BurstRow = Burst & BurstResult;
 
+/** Tenants whose schedules are due at once. The totals are those of the round whose ratio is the median. */
+export interface ScheduleRow {
+  readonly count: number;
+  readonly zones: number;
+  readonly batchSize: number;
+  /** Until all runs are handled. */
+  readonly seconds: number;
+  readonly peerSeconds: number;
+  /** Until all runs are stored, while none is handled. */
+  readonly makingSeconds: number;
+  readonly peerMakingSeconds: number;
+}
+
 /** A contender in a backlog. The rates are those of the round whose ratio is the median. */
 export interface RaceRow extends Speed {
   readonly work: string;
@@ -155,6 +169,7 @@ export interface Report {
   readonly burdens: readonly Burden[];
   readonly wakes: readonly WakeRow[];
   readonly bursts: readonly BurstRow[];
+  readonly schedules: readonly ScheduleRow[];
   readonly coldStarts: readonly ColdRow[];
   readonly orms: readonly OrmRow[];
   readonly latencies: readonly Latency[];

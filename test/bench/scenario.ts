@@ -8,6 +8,7 @@ import type {
   Latency,
   OrmRow,
   RaceRow,
+  ScheduleRow,
   Speed,
   StageRow,
   StageSetup,
@@ -60,6 +61,8 @@ export interface Bench {
   wake(row: WakeRow): void;
   /** Adds a row to the table of bursts. */
   burst(row: BurstRow): void;
+  /** Adds a row to the table of schedules. */
+  schedule(row: ScheduleRow): void;
   /** Adds a row to the table of cold starts. */
   coldStart(row: ColdRow): void;
   /** Adds a row to the table of ORMs. */

@@ -17,12 +17,12 @@ export type RunBacklog = (backlog: Backlog) => Promise<Speed>;
 /** Bundles a file of `programs/backlog/`, and starts it. */
 export function startWorker(
   bench: Bench,
-  program: 'relaybox' | 'pg-boss' | 'graphile',
+  program: 'relaybox' | 'relaybox-schedules' | 'pg-boss' | 'pg-boss-schedules' | 'graphile',
   variables: NodeJS.ProcessEnv,
 ): RunBacklog {
   const folder = temporaryFolder(bench);
   const bundle = join(folder, 'index.mjs');
-  if (program === 'relaybox') bundleRelaybox('backlog/relaybox', folder);
+  if (program.startsWith('relaybox')) bundleRelaybox(`backlog/${program}`, folder);
   else bundlePeer(`backlog/${program}`, bundle);
   return startProcess(bench, bundle, variables, DEFAULT_MB.handler);
 }

@@ -2,6 +2,8 @@
 export interface Backlog {
   readonly count: number;
   readonly events?: readonly unknown[] | undefined;
+  /** The schedules make their runs, and no worker handles them. */
+  readonly makeOnly?: boolean;
 }
 
 export interface Times {
