@@ -5,7 +5,8 @@ export const database = box.connect(null as never);
 export const store = box.${engine}InboxStore(null as never);
 export const executor = box.fromKysely(null as never);
 export const add = () => outbox.add(null as never, { destination: 'a', messageType: 'a', payload: 1 });
-export const cancel = () => inbox.cancel(null as never, { source: 'a', id: 'a' });`;
+export const cancel = () => inbox.cancel(null as never, { source: 'a', id: 'a' });
+export const status = () => inbox.get(null as never, { id: 'a' });`;
 
 const functions = (options: string) => `
 export const handler = box.inboxHandler({ ${options} messageType: 'a', schema: z.string() }, () => {});
@@ -19,6 +20,7 @@ export const middleware = box.transactional();
 export const add = ({ outbox }: box.Tools) => outbox.add({ destination: 'a', messageType: 'a', payload: 1 });
 export const addAll = ({ outbox }: box.Tools) => outbox.add([{ destination: 'a', messageType: 'a', payload: 1 }]);
 export const cancel = () => box.withTransaction(({ inbox }) => inbox.cancel({ source: 'a', id: 'a' }));
+export const statuses = ({ inbox }: box.Tools) => inbox.get([{ messageType: 'a', jobKey: 'a' }]);
 export const boxesOf = ({ outbox, inbox }: box.Tools) => ({ outbox, inbox });`;
 
 const host = `
@@ -39,6 +41,9 @@ export const wait = new box.NotYet(1, { maxTimes: 1 });`,
   'relaybox/postgres/host': host,
   'relaybox/sqlserver/host': host,
   'relaybox/host': host,
+  'relaybox/schedule': `
+export const nightly = box.cron('0 3 * * *', 'UTC');
+export const renewal = box.monthly(new Date());`,
   'relaybox/testing': `
 export const testBox = box.testRelaybox();
 export const tools = box.testTools();

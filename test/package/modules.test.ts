@@ -37,6 +37,15 @@ it('import and require give the same classes and functions, for every entry poin
   expect(differences).toEqual(Object.fromEntries(entries.map((entry) => [entry, []])));
 });
 
+it.each([
+  ['module', "import { cron } from 'relaybox/schedule';"],
+  ['commonjs', "const { cron } = require('relaybox/schedule');"],
+])('without the optional peers, a %s script finds the next time of a cron pattern', async (type, load) => {
+  const script = `${load} console.log(cron('0 7 * * *', 'Asia/Tokyo').next(new Date('2030-01-01')).toISOString())`;
+  const output = await run(bare, [...lambdaNode, `--input-type=${type}`, '--eval', script]);
+  expect(output.trim()).toBe('2030-01-01T22:00:00.000Z');
+});
+
 it('CommonJS starts the embedded PostgreSQL, which is an ES module', async () => {
   const script = `require('relaybox/testing').testRelaybox().then(async (box) => {
     console.log(JSON.stringify(await box.query('SELECT 1 AS one')));
