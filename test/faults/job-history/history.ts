@@ -1,0 +1,91 @@
+/** Plays one seed. The seed fixes every step, so a failure repeats. */
+import { expect } from 'vitest';
+import type { EngineDatabase } from '../../support/engine/test-engine.ts';
+import { discard, discardTimers, pause, purge, recover, replay, requeue } from './operators.ts';
+import { add, request, staleRequest } from './producers.ts';
+import { DAY_MS, QUARTER_MS } from './times.ts';
+import { claim, finish, giveUp, TIMERS, takeTask } from './workers.ts';
+import { LIMITS, SCHEDULED, TYPES, World } from './world.ts';
+
+const STEPS = 300;
+
+type Step = (world: World) => Promise<unknown>;
+
+/** Each step, with how often it is drawn. */
+const weights: [number, Step][] = [
+  [22, (world) => request(world)],
+  [1, staleRequest],
+  [20, (world) => claim(world)],
+  [16, async (world) => world.held.length > 0 && finish(world, takeTask(world))],
+  [12, async (world) => world.held.length > 0 && giveUp(world, takeTask(world))],
+  [9, passTime],
+  [3, requeue],
+  [4, replay],
+  [3, discard],
+  [1, discardTimers],
+  [2, purge],
+  [1, pause],
+  [5, recover],
+];
+const steps = weights.flatMap(([weight, step]) => Array<Step>(weight).fill(step));
+
+/** Time passes slowly until the clocks have changed. After that, days may pass. Often, the timers are claimed at once. */
+async function passTime(world: World): Promise<void> {
+  const hasChanged = world.ledger.now > Date.parse(world.change.at) + 8 * QUARTER_MS;
+  const ms = hasChanged && world.oneIn(3) ? (1 + world.below(2)) * DAY_MS : (1 + world.below(3)) * QUARTER_MS;
+  await world.advance(ms);
+  world.note(`time: ${new Date(world.ledger.now).toISOString()}`);
+  if (world.oneIn(3)) return;
+  await claim(world, TIMERS);
+  const timer = world.held.find(({ messageType }) => messageType === TIMERS);
+  if (timer && world.oneIn(2)) await finish(world, takeTask(world, timer));
+}
+
+async function committed(
+  world: World,
+  work: (tx: Parameters<typeof add>[1]) => Promise<void>,
+): Promise<void> {
+  const { tx, commit, rollback } = await world.db.begin(LIMITS);
+  await work(tx).then(commit).finally(rollback);
+}
+
+async function expectAgreement(world: World): Promise<void> {
+  await committed(world, (tx) => world.expectStatuses(tx));
+  const job = world.pick(world.ledger.jobs.filter(({ messageType }) => messageType !== TIMERS).slice(-8));
+  if (job && world.oneIn(3)) await world.expectShown(job);
+}
+
+/** Lets two days pass, and works until nothing is due. Each schedule that is left must run again, and no other. */
+async function drain(world: World): Promise<void> {
+  await recover(world);
+  for (const wait of [DAY_MS, DAY_MS]) {
+    await world.advance(wait);
+    do {
+      while (world.held.length > 0) await finish(world, takeTask(world), true);
+      for (const type of [TIMERS, ...TYPES]) await claim(world, type);
+    } while (world.held.length > 0);
+    await expectAgreement(world);
+  }
+  const { ledger, db } = world;
+  expect(await db.count('inbox'), 'rows').toBe(ledger.jobs.length);
+  const keys = world.keys([TIMERS, ...TYPES]).filter((key) => ledger.lineOf(key).length > 0);
+  expect(await db.count('keys'), 'keys').toBe(keys.length);
+}
+
+/** Returns what has happened. If the database and the ledger disagree, it throws, and names the last events. */
+export async function playHistory(db: EngineDatabase, seed: number): Promise<string[]> {
+  await db.clear();
+  const world = new World(db, seed);
+  try {
+    for (const key of world.keys([SCHEDULED])) await committed(world, (tx) => add(world, tx, key));
+    for (let step = 0; step < STEPS; step++) {
+      await world.pick(steps)(world);
+      await expectAgreement(world);
+    }
+    await drain(world);
+  } catch (error) {
+    (error as Error).message += `\nSeed ${seed}, after:\n${world.events.slice(-25).join('\n')}`;
+    throw error;
+  }
+  return world.events;
+}

@@ -1,0 +1,186 @@
+/** What the manual promises of keyed jobs and schedules, as a model in memory. Its times are those of the history's clock. */
+import type { JobStatus } from '../../../shared/index.ts';
+import type { CancelResult } from '../../../shared/message/message.ts';
+import { isTimerType, scheduledType, timerType } from '../../../shared/message/schedule.ts';
+import { DAY_MS } from './times.ts';
+
+export interface Key {
+  readonly messageType: string;
+  readonly jobKey: string;
+}
+
+export interface NewJob extends Key {
+  readonly id: string;
+  readonly payload: unknown;
+  readonly dueAt: number;
+  /** The place of the message whose handler has added it. */
+  readonly addedBy?: number | undefined;
+  /** The time that a run is for, or that a timer waits for. */
+  readonly scheduledAt?: number;
+}
+
+export interface Job extends NewJob {
+  /** Its place in the order of arrival. */
+  readonly place: number;
+  readonly createdAt: number;
+  /** An `abandoned` job's worker was killed, and its lease has run out. */
+  state: 'waiting' | 'running' | 'abandoned' | 'processed' | 'failed' | 'discarded';
+  attempts: number;
+  dueAt: number;
+  endedAt?: number;
+  wasClaimed?: boolean;
+  wasReplayed?: boolean;
+  /** Its handler has given up, and `onFailed` has not ended. */
+  isEnding?: boolean;
+  /** A cancel has met this timer after its claim. */
+  wasCancelled?: boolean;
+  /** It was claimed again after that cancel. */
+  cancelledBeforeClaim?: boolean;
+}
+
+/** A status whose times are numbers. */
+export type Status = Pick<JobStatus, 'id' | 'state' | 'attempts'> & {
+  readonly obstacle?: JobStatus['obstacle'];
+} & { readonly [Time in 'dueAt' | 'endedAt' | 'nextAt']?: number | undefined };
+
+/** Only this type has `onFailed`, and only its Failed jobs block their keys. */
+export const BLOCKING = 'renew';
+
+export function timerKey({ messageType, jobKey }: Key): Key {
+  return { messageType: timerType(messageType), jobKey };
+}
+
+export class Ledger {
+  now: number;
+  jobs: Job[] = [];
+  readonly paused = new Set<string>();
+  readonly unavailable = new Set<string>();
+  #places = 0;
+
+  constructor(now: number) {
+    this.now = now;
+  }
+
+  find(id: string): Job | undefined {
+    return this.jobs.find((job) => job.id === id);
+  }
+
+  /** Oldest first. */
+  jobsOf({ messageType, jobKey }: Key): Job[] {
+    const jobs = this.jobs.filter((job) => job.messageType === messageType && job.jobKey === jobKey);
+    return jobs.sort((a, b) => a.place - b.place);
+  }
+
+  /** The jobs that stand in a key's line. */
+  lineOf(key: Key): Job[] {
+    return this.jobsOf(key).filter(
+      (job) => job.endedAt === undefined || (job.state === 'failed' && job.messageType === BLOCKING),
+    );
+  }
+
+  /** With `replayOf`, the place of a replayed message, it may be skipped. Returns whether it was added. */
+  add(
+    job: NewJob,
+    { keepsTime = false, replayOf }: { keepsTime?: boolean; replayOf?: number | undefined } = {},
+  ): boolean {
+    const replaced = this.#replaceable(job, replayOf);
+    if (!replaced && replayOf !== undefined && this.hasWaiting(job)) return false;
+    const dueAt = Math.max(this.now, keepsTime && replaced ? Math.min(job.dueAt, replaced.dueAt) : job.dueAt);
+    // A due job hands on its turn and its age.
+    const turn =
+      replaced && replaced.dueAt <= this.now && dueAt <= this.now
+        ? { place: replaced.place, createdAt: replaced.createdAt, dueAt: replaced.dueAt }
+        : { place: ++this.#places, createdAt: this.now, dueAt };
+    this.#remove(replaced);
+    this.jobs.push({ ...job, ...turn, state: 'waiting', attempts: 0 });
+    return true;
+  }
+
+  hasWaiting(key: Key): boolean {
+    return this.lineOf(key).some(({ state }) => state === 'waiting' || state === 'failed');
+  }
+
+  cancelKey(key: Key, replayOf?: number): CancelResult {
+    const keys = [key, timerKey(key)];
+    const removed = keys.flatMap((each) => this.#replaceable(each, replayOf) ?? []);
+    for (const job of removed) this.#remove(job);
+    if (replayOf === undefined) for (const timer of this.lineOf(timerKey(key))) timer.wasCancelled = true;
+    if (keys.some((each) => this.lineOf(each).length > 0)) return 'too-late';
+    return removed.length > 0 ? 'cancelled' : 'unknown';
+  }
+
+  cancelId(id: string): CancelResult {
+    const job = this.find(id);
+    if (!job) return 'unknown';
+    if (job === this.#replaceable(job)) {
+      this.#remove(job);
+      return 'cancelled';
+    }
+    if (isTimerType(job.messageType) && job.endedAt === undefined) job.wasCancelled = true;
+    return 'too-late';
+  }
+
+  /** What the claims of a type must take: the due head of each key on which no worker holds a lease. */
+  claimable(messageType: string): Job[] {
+    return this.jobs.filter((job) => {
+      if (job.messageType !== messageType || job.endedAt !== undefined || job.dueAt > this.now) return false;
+      const line = this.lineOf(job);
+      return line[0] === job && line.every(({ state }) => state !== 'running');
+    });
+  }
+
+  end(job: Job, state: 'processed' | 'failed' | 'discarded'): void {
+    Object.assign(job, { state, endedAt: this.now, isEnding: false });
+  }
+
+  /** After a requeue or a replay. */
+  restart(job: Job): void {
+    const dueAt = job.wasReplayed ? this.now : job.createdAt;
+    Object.assign(job, { state: 'waiting', attempts: 0, endedAt: undefined, dueAt });
+  }
+
+  /** Applies a retention of one day, and returns how many jobs it removes. */
+  purge(): number {
+    const old = this.jobs.filter(
+      ({ state, endedAt = Infinity }) => state !== 'failed' && endedAt <= this.now - DAY_MS,
+    );
+    for (const job of old) this.#remove(job);
+    return old.length;
+  }
+
+  statusOfKey(key: Key): Status | undefined {
+    const [job, timer] = [key, timerKey(key)].map((each) => this.statusOf(this.jobsOf(each).at(-1)));
+    return job ? { ...job, nextAt: timer?.nextAt } : timer;
+  }
+
+  statusOf(job: Job | undefined): Status | undefined {
+    if (!job) return undefined;
+    const { id, attempts, dueAt, endedAt } = job;
+    const state = job.isEnding ? 'running' : job.state === 'abandoned' ? 'waiting' : job.state;
+    const obstacle = state === 'waiting' ? this.#obstacleOf(job) : undefined;
+    if (!isTimerType(job.messageType))
+      return { id, state, attempts, endedAt, obstacle, dueAt: state === 'waiting' ? dueAt : undefined };
+    if (endedAt !== undefined || job.wasCancelled) return undefined;
+    const nextAt = job.scheduledAt ?? dueAt;
+    return { id, state: 'waiting', attempts: 0, obstacle, dueAt: nextAt, nextAt };
+  }
+
+  #obstacleOf(job: Job): Status['obstacle'] {
+    const [head] = this.lineOf(job);
+    if (head !== job && !isTimerType(job.messageType)) return head.state === 'failed' ? 'blocked' : 'parked';
+    const type = scheduledType(job.messageType);
+    if (this.paused.has(type)) return 'paused';
+    return this.unavailable.has(type) ? 'unavailable' : undefined;
+  }
+
+  /** A replay spares the job of a request, and that of a later message. */
+  #replaceable(key: Key, replayOf?: number): Job | undefined {
+    return this.lineOf(key).find(
+      ({ wasClaimed, addedBy = Infinity }) => !wasClaimed && addedBy <= (replayOf ?? Infinity),
+    );
+  }
+
+  #remove(job: Job | undefined): void {
+    this.jobs = this.jobs.filter((other) => other !== job);
+  }
+}
