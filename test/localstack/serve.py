@@ -1,5 +1,6 @@
 """Runs LocalStack, and refuses every connection and name lookup that would leave this machine."""
 
+import asyncio
 import runpy
 import sys
 
@@ -27,4 +28,6 @@ from localstack.utils.aws import aws_stack  # noqa: E402
 aws_stack.CACHE_S3_HOSTNAME_DNS_STATUS = False
 # LocalStack 4.14 refuses this runtime, and so does its Docker image. Here every function runs on the tests' own Node.
 runtimes.ALL_RUNTIMES.append("nodejs26.x")
+# Its server expects an event loop, which Python no longer creates by itself.
+asyncio.set_event_loop(asyncio.new_event_loop())
 runpy.run_module("localstack.runtime.main", run_name="__main__")
