@@ -100,10 +100,15 @@ describe.each(Object.entries(readSql))('on %s', (engine, read) => {
       calls: callsOf(() => read(text)),
     });
     await fc.assert(
-      fc.property(texts, fc.constantFrom(...quoting), fc.iterator(value), (text, quote, values) => {
-        const filled = text.replaceAll('?', () => quote(values.next().value));
-        expect(reading(filled)).toEqual(reading(text.replaceAll('?', () => quote('plain'))));
-      }),
+      fc.property(
+        texts,
+        fc.constantFrom(...quoting),
+        fc.iterator(value, { minLength: Infinity }),
+        (text, quote, values) => {
+          const filled = text.replaceAll('?', () => quote(values.next().value));
+          expect(reading(filled)).toEqual(reading(text.replaceAll('?', () => quote('plain'))));
+        },
+      ),
       { seed: 1, numRuns: 150 },
     );
   });

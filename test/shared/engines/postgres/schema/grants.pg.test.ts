@@ -124,7 +124,7 @@ test('maintain reads the archive, and says so if its login is from before it got
 test("the same grants are printed in SQL Server's words", async () => {
   expect(await printed('--for', 'producer', '--engine', 'sqlserver', '--schema', 'app', '--to', 'a]b')).toBe(
     'GRANT SELECT, INSERT ON OBJECT::[app].[OutboxMessages] TO [a]]b];\nGRANT UPDATE ON OBJECT::[app].[OutboxMessages_relaybox_seq] TO [a]]b];\n' +
-      ['add', 'cancel', 'inbox_add', 'inbox_cancel']
+      ['add', 'cancel', 'inbox_add', 'inbox_cancel', 'inbox_get']
         .map((name) => `GRANT EXECUTE ON OBJECT::[app].[relaybox_${name}] TO [a]]b];\n`)
         .join(''),
   );
