@@ -1,6 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { cron } from '../../../shared/schedule/index.ts';
-import { clockChanges, nextTimeOf, QUARTER_MS, type Rule, rulesAround } from '../../faults/job-history/times.ts';
+import {
+  clockChanges,
+  nextTimeOf,
+  QUARTER_MS,
+  type Rule,
+  rulesAround,
+} from '../../faults/job-history/times.ts';
 
 /** Asks for the next time at each quarter of an hour around a change. */
 function expectTimes(rule: Rule, at: string): void {
@@ -18,8 +24,7 @@ describe.each(clockChanges)('when the clocks of $zone change at $at', (change) =
     for (const rule of rulesAround(change)) expectTimes(rule, at);
   });
 
-  // A known fault: with a second time of day, a skipped time is lost and a doubled one runs twice.
-  test.fails('a time that comes twice a day runs at the jump or only once', () => {
+  test('a time that comes twice a day runs at the jump or only once', () => {
     expectTimes({ zone, pattern: `${affected},12 * * *` }, at);
   });
 });
