@@ -2,7 +2,7 @@ import { inboxHandler } from 'relaybox/postgres/lambda';
 import { cron } from 'relaybox/schedule';
 import { messages } from './messages.ts';
 
-/** Runs every night, from the first deployment on. Nothing has to add it. */
+/** Runs every night. Nothing has to add it. */
 export const handler = inboxHandler(
   { messages, messageType: 'cleanup.due', schedule: cron('0 3 * * *', 'UTC') },
   async (_, { tx }) => {

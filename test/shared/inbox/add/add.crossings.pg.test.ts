@@ -100,11 +100,12 @@ test("jobKey: undefined leaves an outbox message its catalogue's key", async () 
   expect(added()).toMatchObject([{ partitionKey: 'A1' }]);
 });
 
-test('get works in a read-only transaction, does not wait for a change, and counts as no write', async () => {
+test('get works in a read-only transaction or in none, does not wait for a change, and counts as no write', async () => {
   const [writer, reader, inbox] = [await connect(), await connect(), postgresInbox()];
   const { id } = await request(({ inbox }) => inbox.add({ ...key, payload: 1 }));
   await writer.query('BEGIN');
   await inbox.add(writer, { ...key, payload: 2 });
+  expect(await inbox.get(reader, key)).toMatchObject({ id });
   await reader.query('BEGIN READ ONLY');
   expect(await inbox.get(reader, key)).toMatchObject({ id });
   expect(await request(({ inbox }) => inbox.get(key).then(() => ({ statusCode: 503 })))).toEqual({
