@@ -21,13 +21,10 @@ def stay_local(event, args):
 
 sys.addaudithook(stay_local)
 
-from localstack.services.lambda_ import runtimes  # noqa: E402
 from localstack.utils.aws import aws_stack  # noqa: E402
 
 # Otherwise LocalStack looks up a host name for S3 when it first needs one.
 aws_stack.CACHE_S3_HOSTNAME_DNS_STATUS = False
-# LocalStack 4.14 refuses this runtime, and so does its Docker image. Here every function runs on the tests' own Node.
-runtimes.ALL_RUNTIMES.append("nodejs26.x")
 # Its server expects an event loop, which Python no longer creates by itself.
 asyncio.set_event_loop(asyncio.new_event_loop())
 runpy.run_module("localstack.runtime.main", run_name="__main__")
