@@ -47,7 +47,7 @@ async function succeeds(...args: string[]): Promise<string> {
 /** A service's real functions. Its destination `events` is a queue of its own. */
 async function deployment(url: string, schema: string, source: string) {
   // Nothing deletes a received message, so it must stay hidden until the test ends.
-  const queue = await sqs.createQueue(crypto.randomUUID(), { visibilitySeconds: 3600 });
+  const queue = await sqs.createQueue(crypto.randomUUID(), { visibilitySeconds: 3600, fifo: true });
   const settings = readSettings({
     RELAYBOX_DATABASE_URL: url,
     RELAYBOX_SCHEMA: schema,

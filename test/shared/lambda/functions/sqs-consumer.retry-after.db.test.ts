@@ -72,7 +72,10 @@ const names = (
     `emails-${++made}`
 )();
 
+const sent: string[] = [];
+
 async function send(queue: LocalQueue, ...ids: string[]): Promise<void> {
+  sent.push(...ids);
   const attribute = (StringValue: string) => ({ DataType: 'String', StringValue });
   for (const id of ids) {
     await client.send(
@@ -101,7 +104,9 @@ async function receive(queue: LocalQueue): Promise<SQSRecord[]> {
         MessageSystemAttributeNames: ['All'],
       }),
     );
-    if (messages.length === 0) return records;
+    // A standard queue shuffles its messages.
+    if (messages.length === 0)
+      return records.sort((a, b) => sent.lastIndexOf(idOf(a)) - sent.lastIndexOf(idOf(b)));
     records.push(...messages.map((message) => toRecord(message, queue)));
   }
 }
