@@ -47,7 +47,7 @@ async function succeeds(...args: string[]): Promise<string> {
 /** A service's real functions. Its destination `events` is a queue of its own. */
 async function deployment(url: string, schema: string, source: string) {
   // Nothing deletes a received message, so it must stay hidden until the test ends.
-  const queue = await sqs.createQueue(crypto.randomUUID(), { visibilitySeconds: 3600, fifo: true });
+  const queue = await sqs.createQueue(crypto.randomUUID(), { visibilitySeconds: 3600 });
   const settings = readSettings({
     RELAYBOX_DATABASE_URL: url,
     RELAYBOX_SCHEMA: schema,
@@ -68,7 +68,12 @@ async function deployment(url: string, schema: string, source: string) {
       ),
     async published(): Promise<unknown[]> {
       await createRelay({ settings })({}, context);
-      return (await receiveRecords(sqs, queue)).map(({ body }) => JSON.parse(body));
+      // A standard queue shuffles what it delivers, but keeps its messages in order until then.
+      const sent = (await sqs.records(queue)).map(({ messageId }) => messageId);
+      const received = await receiveRecords(sqs, queue);
+      return received
+        .sort((a, b) => sent.indexOf(a.messageId) - sent.indexOf(b.messageId))
+        .map(({ body }) => JSON.parse(body));
     },
     async handled(messageType: string, rejected?: string): Promise<unknown[]> {
       const seen: unknown[] = [];

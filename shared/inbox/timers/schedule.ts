@@ -32,10 +32,11 @@ export function timesAround(schedule: Schedule, after: number, now: number): Tim
   // No time lies in `(end, now]`.
   let end = now;
   while (next <= now) {
-    const isLate = due !== undefined;
+    const gap = due === undefined ? undefined : next - due;
     due = next;
-    if (isLate) {
-      const middle = Math.max(due, Math.floor((due + end) / 2));
+    if (gap !== undefined) {
+      // Whole gaps keep the rhythm of a schedule that counts from its last time.
+      const middle = due + gap * Math.max(0, Math.floor((end - due) / 2 / gap));
       const probe = timeAfter(schedule, middle);
       if (probe <= now) due = probe;
       else end = middle;

@@ -79,6 +79,45 @@ test('a replay corrects its own job, and spares that of a message which arrived 
   expect(waiting).toEqual(['a 1', 'a 2']);
 });
 
+const replayAll = (type: string) =>
+  cli(['replay', '--all', '--type', type, '--since', '1h', '--reason', 'a fix', '--yes', '--url', box.url]);
+const waitingJobs = async () => (await box.received('renew')).map(({ payload }) => payload).sort();
+
+test("a batch's replay corrects its own jobs, and spares that of a message which came between its own", async () => {
+  let version = 1;
+  const job = (jobKey: string, payload: string) => ({ ...key, jobKey, payload, delaySeconds: 60 });
+  const booked = inboxBatchHandler<string>({ messageType: 'booked' }, (all, { inbox }) =>
+    inbox.add(all.map(({ payload }) => job(payload, `${payload} ${version}`))),
+  );
+  const moved = inboxHandler({ messageType: 'moved' }, (_, { inbox }) => inbox.add(job('a', 'a moved')));
+  for (const [messageType, payload] of [
+    ['booked', 'a'],
+    ['moved', 'a'],
+    ['booked', 'b'],
+    ['booked', 'c'],
+  ])
+    await request(({ inbox }) => inbox.add({ messageType, payload }));
+  await box.runUntilIdle({ handlers: [booked, moved] });
+  version = 2;
+  await replayAll('booked');
+  await box.runUntilIdle({ handlers: [booked] });
+  expect(await waitingJobs()).toEqual(['a moved', 'b 2', 'c 2']);
+});
+
+test('a replay spares the job of a message that arrived before its own, but ran after it', async () => {
+  const handler = inboxHandler({
+    paid: { handle: (_, { inbox }) => inbox.cancel(key) },
+    'trial.ends': { handle: (_, { inbox }) => inbox.add({ ...key, payload: 'April', delaySeconds: 60 }) },
+  });
+  await request(({ inbox }) => inbox.add({ messageType: 'trial.ends', payload: {}, delaySeconds: 86_400 }));
+  await box.deliver(handler, 'paid', {});
+  await box.advance('1d');
+  await box.runUntilIdle({ handlers: [handler] });
+  await replayAll('paid');
+  await box.runUntilIdle({ handlers: [handler] });
+  expect(await waitingJobs()).toEqual(['April']);
+});
+
 test('a list that repeats a key sends one row for it, whatever its times', async () => {
   const sent: unknown[] = [];
   const jobs = Array.from({ length: 1_000 }, (_, n) => ({

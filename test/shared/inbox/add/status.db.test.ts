@@ -200,7 +200,7 @@ describe('a replayed handler', () => {
   const handling = <Result>(sequence: number | undefined, replayed: boolean, work: () => Promise<Result>) =>
     sequence === undefined
       ? work()
-      : withMessageContext({ headers: {}, sequence: String(sequence), replayed }, work);
+      : withMessageContext({ headers: {}, place: { sequences: [String(sequence)] }, replayed }, work);
 
   it.each([
     ['an earlier message', 9, true],

@@ -17,6 +17,11 @@ test('the times around a moment are those that a walk finds, for any gaps', () =
       });
 });
 
+test('a schedule that counts from its last time keeps its rhythm through an outage', () => {
+  const next = (after: Date) => new Date(+after + 1_000);
+  expect(timesAround({ next }, 7, 987_654)).toEqual({ due: 987_007, next: 988_007 });
+});
+
 test("a year's missed minutes take few calls", () => {
   let calls = 0;
   function next(after: Date): Date {

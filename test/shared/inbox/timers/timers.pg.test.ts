@@ -77,6 +77,14 @@ describe('a fixed schedule', () => {
     expect(await runAfter('1d', nightly)).toEqual(['02T03:00']);
   });
 
+  test('that cannot start fails the invocation, after the other messages have run', async () => {
+    await request(({ inbox }) => inbox.add({ messageType: 'digest', payload: {} }));
+    await box.query('ALTER FUNCTION relaybox_inbox_add RENAME TO hidden');
+    onTestFinished(async () => void (await box.query('ALTER FUNCTION hidden RENAME TO relaybox_inbox_add')));
+    await expect(fixed(cron('0 3 * * *', 'UTC'))({}, box.context())).rejects.toThrow('relaybox_inbox_add');
+    expect(runs).toHaveLength(1);
+  });
+
   test('runs on a host', async () => {
     vi.useRealTimers();
     const settings = readSettings({ RELAYBOX_DATABASE_URL: box.url });
@@ -104,6 +112,22 @@ describe("a key's schedule", () => {
     await add({ payload: { zone: 'Asia/Tokyo' } });
     expect([await runAfter('0s'), await runAfter('1d')]).toEqual([[], ['02T22:00']]);
   });
+
+  test.each([false, true])(
+    'owes the run of a time that has come, even to a new zone (broken: %s)',
+    async (breaks) => {
+      await add();
+      await runAfter('0s');
+      await box.advance('20h');
+      if (breaks)
+        await runAfter(
+          '0s',
+          inboxHandler({ messageType: 'digest', schedule: () => atSeven({ zone: 'Mars' }) }, note),
+        );
+      for (const zone of ['Asia/Tokyo', 'America/New_York']) await add({ payload: { zone } });
+      expect([await runAfter('0s'), await runAfter('5h')]).toEqual([['02T07:00'], ['02T07:00', '02T12:00']]);
+    },
+  );
 
   test('goes on after a Failed run, and a requeue after a cancel does not restart it', async () => {
     let isFixed = false;
@@ -248,6 +272,18 @@ test('a keyed job without repeat is Failed unrun and without onFailed, and one w
 test("deliver makes a schedule's run", async () => {
   await box.deliver(digest, 'digest', {}, { jobKey: 't1', scheduledAt: new Date('2035-05-05T07:00Z') });
   expect(runs).toEqual(['05T07:00']);
+});
+
+test('deliver leaves the schedule of its key alone', async () => {
+  await add();
+  await box.deliver(digest, 'digest', {}, { jobKey: 't1', scheduledAt: new Date('2035-05-05T07:00Z') });
+  expect(await runAfter('1d')).toEqual(['05T07:00', '02T07:00']);
+});
+
+test('schedules go by a Date that is set back after the box was made', async () => {
+  vi.setSystemTime(new Date('2020-06-10T12:00Z'));
+  await add();
+  expect(await runAfter('1d')).toEqual(['11T07:00']);
 });
 
 test("a sender's message of the timers' type starts no schedule", async () => {

@@ -4,9 +4,9 @@
 
 -- step: relaybox_cancel, routine 17bcb72e
 
--- step: relaybox_inbox_add, routine d0bde99f
+-- step: relaybox_inbox_add, routine 59675a9d
 
--- step: relaybox_inbox_cancel, routine b40683ed
+-- step: relaybox_inbox_cancel, routine 5a3c3833
 
 -- step: relaybox_inbox_get, routine a26ec75f
 

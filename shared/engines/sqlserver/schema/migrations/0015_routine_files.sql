@@ -4,9 +4,9 @@
 
 -- step: relaybox_cancel, routine a4f1bcb7
 
--- step: relaybox_inbox_add, routine 051bdfe5
+-- step: relaybox_inbox_add, routine 84d103aa
 
--- step: relaybox_inbox_cancel, routine 87a07763
+-- step: relaybox_inbox_cancel, routine b403309a
 
 -- step: inbox jobs, index
 -- Finds the newest job of a `jobKey` for `inbox.get`, whose procedure names it. The index of keys has no finished rows.

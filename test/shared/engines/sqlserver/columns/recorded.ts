@@ -84,13 +84,13 @@ async function otherStatements(answering: Answering): Promise<Sent[]> {
     { ...inboxRow(), delaySeconds: 1, sendAt: '2030-01-01T00:00:00.000Z' },
   ]);
   await addRows(database('inbox.add with a jobKey'), names, [
-    { ...message, job: 'yields', keepsTime: true, replayOf: '1' },
+    { ...message, job: 'yields', keepsTime: true, replayOf: ['1'] },
   ]);
   await cancelRow(database('inbox.cancel with a jobKey'), names, {
     consumer: '',
     source: 's',
     partitionKey: 'k',
-    replayOf: '1',
+    replayOf: ['1'],
   });
   await cancelRow(database('inbox.cancel'), names, { consumer: '', source: 's', externalMessageId: 'i' });
   await readStatuses(database('inbox.get'), names, [{ consumer: '', source: 's', externalMessageId: 'i' }]);

@@ -9,7 +9,7 @@
 --   `job`        `replaces` or `yields`, for a job with a `jobKey`. The first removes the key's unclaimed job. The second is
 --                skipped if any job waits, or if a cancel has ended the key's claimed timer
 --   `keepsTime`  the job is due no later than the one that it replaces
---   `replayOf`   the sequence of a replayed message. Its job does not yield to one that it or an earlier message has added
+--   `replayOf`   of the first row: the sequences of the replayed messages. A job does not yield to one that they may cancel
 --
 -- Release 0.18.0 passes no @version, and may pass @delayed or @jobs. It gets the `id` of each added row, and the `ifDiffers`
 -- or `ifOtherType` of a duplicate that differs.
@@ -25,9 +25,11 @@ BEGIN
   DECLARE @noHead BIGINT = 9223372036854775807, @digest BINARY(32), @key BINARY(32), @n INT, @sequence BIGINT,
     @type NVARCHAR(200), @lane BINARY(32), @tries INT, @now DATETIMEOFFSET, @id UNIQUEIDENTIFIER, @job NVARCHAR(20),
     @delayMs BIGINT, @sendAt DATETIMEOFFSET, @due DATETIMEOFFSET, @mayWait BIT, @keepsTime BIT, @replayOf BIGINT, @isTimer BIT,
-    @progress NVARCHAR(4000), @oldSequence BIGINT, @oldCreated DATETIMEOFFSET, @oldDue DATETIMEOFFSET;
+    @progress NVARCHAR(4000), @planned NVARCHAR(4000), @oldSequence BIGINT, @oldCreated DATETIMEOFFSET, @oldDue DATETIMEOFFSET;
   DECLARE @waiting TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY);
-  DECLARE @timers TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY, [Sequence] BIGINT NOT NULL, [Progress] NVARCHAR(4000) NULL);
+  DECLARE @timers TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY, [Sequence] BIGINT NOT NULL, [Progress] NVARCHAR(4000) NULL,
+    [Planned] NVARCHAR(4000) NULL);
+  DECLARE @replayed TABLE ([Sequence] BIGINT NOT NULL);
   DECLARE @replaced TABLE ([Sequence] BIGINT NOT NULL, [CreatedAtUtc] DATETIMEOFFSET NOT NULL, [NextAttemptAtUtc] DATETIMEOFFSET NULL);
   DECLARE @input TABLE ([Identity] BINARY(32) NOT NULL, [n] INT NOT NULL UNIQUE, [KeyDigest] BINARY(32) NULL, [LaneDigest] BINARY(32) NOT NULL,
     [Id] UNIQUEIDENTIFIER NOT NULL, [Consumer] NVARCHAR(200) NOT NULL, [Source] NVARCHAR(200) NOT NULL,
@@ -35,20 +37,21 @@ BEGIN
     [Headers] NVARCHAR(MAX) NULL, [CorrelationId] NVARCHAR(200) NULL, [PartitionKey] NVARCHAR(200) NULL, [MaxRetries] INT NOT NULL,
     [LastError] NVARCHAR(MAX) NULL, [IfDiffers] UNIQUEIDENTIFIER NULL, [Sequence] BIGINT NULL, [Outcome] NVARCHAR(20) NULL,
     [DelayMs] BIGINT NULL, [SendAt] DATETIMEOFFSET NULL, [IfOtherType] UNIQUEIDENTIFIER NULL, [Job] NVARCHAR(20) NULL,
-    [KeepsTime] BIT NULL, [ReplayOf] BIGINT NULL, [DueAt] DATETIMEOFFSET NULL, PRIMARY KEY ([Identity], [n]));
+    [KeepsTime] BIT NULL, [DueAt] DATETIMEOFFSET NULL, PRIMARY KEY ([Identity], [n]));
   DECLARE @keys TABLE ([KeyDigest] BINARY(32) NOT NULL INDEX [ByKey] CLUSTERED, [Consumer] NVARCHAR(200) NOT NULL,
     [Source] NVARCHAR(200) NOT NULL, [PartitionKey] NVARCHAR(200) NOT NULL);
   INSERT INTO @input ([Identity], [KeyDigest], [LaneDigest], [n], [Id], [Consumer], [Source], [ExternalMessageId], [MessageType],
     [Payload], [Headers], [CorrelationId], [PartitionKey], [MaxRetries], [LastError], [IfDiffers], [DelayMs], [SendAt], [IfOtherType], [Job],
-    [KeepsTime], [ReplayOf])
+    [KeepsTime])
   SELECT {{inbox_identity}}, {{inbox_key}}, {{inbox_lane}}, g.*
   FROM OPENJSON(@messages) WITH ([n] INT '$.n', [Id] UNIQUEIDENTIFIER '$.id', [Consumer] NVARCHAR(200) '$.consumer',
     [Source] NVARCHAR(200) '$.source', [ExternalMessageId] NVARCHAR(300) '$.externalMessageId', [MessageType] NVARCHAR(200) '$.messageType',
     [Payload] NVARCHAR(MAX) '$.payload', [Headers] NVARCHAR(MAX) '$.headers', [CorrelationId] NVARCHAR(200) '$.correlationId',
     [PartitionKey] NVARCHAR(200) '$.partitionKey', [MaxRetries] INT '$.maxRetries', [LastError] NVARCHAR(MAX) '$.failedReason',
     [IfDiffers] UNIQUEIDENTIFIER '$.ifDiffers', [DelayMs] BIGINT '$.delayMs', [SendAt] DATETIMEOFFSET '$.sendAt',
-    [IfOtherType] UNIQUEIDENTIFIER '$.ifOtherType', [Job] NVARCHAR(20) '$.job', [KeepsTime] BIT '$.keepsTime',
-    [ReplayOf] BIGINT '$.replayOf') AS g;
+    [IfOtherType] UNIQUEIDENTIFIER '$.ifOtherType', [Job] NVARCHAR(20) '$.job', [KeepsTime] BIT '$.keepsTime') AS g;
+  INSERT INTO @replayed ([Sequence]) SELECT CONVERT(BIGINT, g.[value]) FROM OPENJSON(@messages, '$[0].replayOf') AS g;
+  SET @replayOf = (SELECT MIN(p.[Sequence]) FROM @replayed AS p);
   INSERT INTO @keys ([KeyDigest], [Consumer], [Source], [PartitionKey])
   SELECT r.[KeyDigest], r.[Consumer], r.[Source], r.[PartitionKey] FROM @input AS r WHERE r.[KeyDigest] IS NOT NULL;
   INSERT INTO @keys ([KeyDigest], [Consumer], [Source], [PartitionKey])
@@ -143,7 +146,7 @@ BEGIN
     WHILE @n IS NOT NULL
     BEGIN
       SELECT @id = r.[Id], @key = r.[KeyDigest], @sequence = r.[Sequence], @job = r.[Job], @due = r.[DueAt],
-        @keepsTime = r.[KeepsTime], @replayOf = r.[ReplayOf],
+        @keepsTime = r.[KeepsTime],
         @isTimer = IIF(r.[Source] COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%', 1, 0)
       FROM @input AS r WHERE r.[n] = @n;
       DELETE FROM @waiting;
@@ -160,7 +163,8 @@ BEGIN
         INSERT INTO @timers ([Id], [Sequence])
         SELECT i.[Id], i.[Sequence] FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
         WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[Sequence] < @sequence;
-        UPDATE t SET [Progress] = JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-schedule"')
+        UPDATE t SET [Progress] = JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-schedule"'),
+          [Planned] = JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-scheduled-at"')
         FROM @timers AS t INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = t.[Id];
         -- A new timer goes on from where the key's last one was.
         SET @progress = (SELECT TOP (1) t.[Progress] FROM @timers AS t ORDER BY t.[Sequence] DESC);
@@ -176,7 +180,9 @@ BEGIN
         FROM @waiting AS w INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = w.[Id]
         WHERE 1 = CASE WHEN i.[State] = 0 AND i.[LastError] IS NULL AND i.[Attempts] IS NULL AND i.[AttemptStartedAtUtc] IS NULL
           AND ISNULL(i.[Replays], 0) = 0 AND (@job = N'replaces'
-            OR TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) <= @replayOf)
+            OR TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) IN (SELECT p.[Sequence] FROM @replayed AS p)
+            OR CASE WHEN JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-late"') IS NOT NULL THEN i.[Sequence]
+              ELSE TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) END < @replayOf)
           THEN 1 ELSE 0 END;
       SET @oldSequence = NULL;
       SELECT TOP (1) @oldSequence = o.[Sequence], @oldCreated = o.[CreatedAtUtc], @oldDue = o.[NextAttemptAtUtc]
@@ -186,8 +192,11 @@ BEGIN
       BEGIN
         -- A due job hands on its turn and its age, or a busy key would stay at the end of a backlog.
         SET @now = TODATETIMEOFFSET(SYSUTCDATETIME(), 0);
+        -- A timer's time has then come, so its run is owed, even if the new payload has other times.
+        SET @planned = (SELECT TOP (1) t.[Planned] FROM @timers AS t WHERE t.[Sequence] = @oldSequence);
         IF ISNULL(@oldDue, @now) <= @now AND (@due IS NULL OR @keepsTime = 1)
-          UPDATE i SET [Sequence] = @oldSequence, [CreatedAtUtc] = @oldCreated, [NextAttemptAtUtc] = @oldDue
+          UPDATE i SET [Sequence] = @oldSequence, [CreatedAtUtc] = @oldCreated, [NextAttemptAtUtc] = @oldDue,
+            [Headers] = IIF(@planned IS NULL, i.[Headers], JSON_MODIFY(ISNULL(i.[Headers], N'{}'), '$."relaybox-scheduled-at"', @planned))
           FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @id;
         ELSE IF @keepsTime = 1 AND @oldDue < @due
           UPDATE i SET [NextAttemptAtUtc] = @oldDue

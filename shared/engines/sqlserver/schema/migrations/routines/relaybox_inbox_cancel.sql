@@ -1,7 +1,8 @@
 -- `inbox.cancel`. Takes a message as JSON, and returns the outcome. It refuses a @version that it does not know.
 -- The message has a consumer, a source, and these fields:
 --   `externalMessageId` or `partitionKey`  the first for an id, and the second for a `jobKey`
---   `replayOf`  in a replay, the sequence of the replayed message. Only a keyed job that it or an earlier one added may go
+--   `replayOf`  in a replay, the sequences of the replayed messages, lowest first. Only a keyed job that one of them or
+--               an earlier message has added may go. A message that ran late, as after a delay, is as early as its job
 -- Release 0.18.0 passes no @version, and passes @jobs with a `jobKey`.
 --
 -- A claim skips locked rows. So a row that is still not due once the delete has locked it has not been claimed, and will
@@ -17,12 +18,14 @@ BEGIN
     @partitionKey NVARCHAR(200), @replayOf BIGINT, @jobId UNIQUEIDENTIFIER, @key BINARY(32), @tries INT,
     @head UNIQUEIDENTIFIER, @sequence BIGINT, @type NVARCHAR(200), @lane BINARY(32), @state INT;
   DECLARE @keys TABLE ([KeyDigest] BINARY(32) NOT NULL PRIMARY KEY, [Source] NVARCHAR(200) NOT NULL);
+  DECLARE @replayed TABLE ([Sequence] BIGINT NOT NULL);
   DECLARE @waiting TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY);
   SELECT @digest = {{inbox_identity}}, @consumer = g.[Consumer], @source = g.[Source], @externalId = g.[ExternalMessageId],
-    @partitionKey = CASE WHEN g.[ExternalMessageId] IS NULL THEN g.[PartitionKey] END, @replayOf = g.[ReplayOf]
+    @partitionKey = CASE WHEN g.[ExternalMessageId] IS NULL THEN g.[PartitionKey] END
   FROM OPENJSON(@message) WITH ([Consumer] NVARCHAR(200) '$.consumer', [Source] NVARCHAR(200) '$.source',
-    [ExternalMessageId] NVARCHAR(300) '$.externalMessageId', [PartitionKey] NVARCHAR(200) '$.partitionKey',
-    [ReplayOf] BIGINT '$.replayOf') AS g;
+    [ExternalMessageId] NVARCHAR(300) '$.externalMessageId', [PartitionKey] NVARCHAR(200) '$.partitionKey') AS g;
+  INSERT INTO @replayed ([Sequence]) SELECT CONVERT(BIGINT, g.[value]) FROM OPENJSON(@message, '$.replayOf') AS g;
+  SET @replayOf = (SELECT MIN(p.[Sequence]) FROM @replayed AS p);
 
   IF @externalId IS NOT NULL
   BEGIN
@@ -116,7 +119,9 @@ BEGIN
         DELETE i FROM @waiting AS w INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = w.[Id]
         WHERE 1 = CASE WHEN i.[State] = 0 AND i.[LastError] IS NULL AND i.[Attempts] IS NULL AND i.[AttemptStartedAtUtc] IS NULL
           AND ISNULL(i.[Replays], 0) = 0 AND (@jobId IS NULL OR i.[Id] = @jobId) AND (@replayOf IS NULL
-            OR TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) <= @replayOf)
+            OR TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) IN (SELECT p.[Sequence] FROM @replayed AS p)
+            OR CASE WHEN JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-late"') IS NOT NULL THEN i.[Sequence]
+              ELSE TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) END < @replayOf)
           THEN 1 ELSE 0 END;
         IF @@ROWCOUNT > 0 AND @outcome = N'unknown' SET @outcome = N'cancelled';
 
@@ -138,7 +143,8 @@ BEGIN
           FROM {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE k.[KeyDigest] = @key;
           IF @jobId IS NULL SET @outcome = N'too-late';
           -- A claimed timer may still add its run. This mark keeps it from adding its successor.
-          IF @source COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%' AND @replayOf IS NULL AND (@jobId IS NULL OR @jobId = @head)
+          IF @source COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%' AND @replayOf IS NULL
+            AND (@jobId IS NULL OR @jobId = @head OR @outcome = N'cancelled')
             UPDATE i SET [Headers] = N'{"relaybox-schedule":"ended"}'
             FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @head;
         END;
