@@ -114,6 +114,7 @@ export class Ledger {
     if (!job) return 'unknown';
     if (job === this.#replaceable(job)) {
       this.#remove(job);
+      if (isTimerType(job.messageType)) for (const claimed of this.lineOf(job)) claimed.wasCancelled = true;
       return 'cancelled';
     }
     if (isTimerType(job.messageType) && job.endedAt === undefined) job.wasCancelled = true;

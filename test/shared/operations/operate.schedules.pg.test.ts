@@ -133,6 +133,20 @@ describe('requeue --now', () => {
     expect(await runAfter('1d')).toEqual(['01T12', '02T07']);
   });
 
+  test('says of an id from before the last run that the schedule has a new one', async () => {
+    await started();
+    const id = await firstId('list');
+    await runAfter('1d');
+    for (const words of [
+      ['requeue', id, '--now'],
+      ['requeue', id],
+      ['discard', id, '--reason', 'stop'],
+    ]) {
+      const { stdout, stderr } = await ask(...words, '--yes');
+      expect(stdout + stderr).toContain('a new id after each run');
+    }
+  });
+
   test('runs a fixed schedule, although the woken function starts that again', async () => {
     await runAfter('0s', nightly());
     await change('requeue', await firstId('list'), '--now');
