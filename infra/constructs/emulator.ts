@@ -1,5 +1,5 @@
 /** Makes up for what LocalStack lacks. An emulator that has these features does the work twice, which is harmless. */
-import { type Duration, Lazy } from 'aws-cdk-lib';
+import { CfnResource, type Duration, Lazy } from 'aws-cdk-lib';
 import { CfnRule, type CfnRuleProps } from 'aws-cdk-lib/aws-events';
 import * as lambda from 'aws-cdk-lib/aws-lambda';
 import type { CfnSchedule, Schedule } from 'aws-cdk-lib/aws-scheduler';
@@ -14,6 +14,12 @@ export function onEmulator(scope: Construct): boolean {
   }
   return setting === 'true';
 }
+
+/** The newest runtime that LocalStack accepts. */
+export const EMULATOR_RUNTIME: lambda.Runtime = lambda.Runtime.NODEJS_24_X;
+
+/** The CDK adds this to a stack that has a trigger. Its function takes the CDK's newest runtime. */
+const TRIGGER_PROVIDER = 'AWSCDK.TriggerCustomResourceProviderCustomResourceProvider';
 
 /** Repeats a schedule as an EventBridge rule, because LocalStack stores Scheduler's schedules and never fires them. */
 export function sweepByRule(scope: Construct, schedule: Schedule, interval: Duration): void {
@@ -41,6 +47,8 @@ export function migrateByRule(
   const parameter = new CfnParameter(scope, 'Deployed', { name, type: 'String', value });
   // The trigger comes after everything that the migration needs.
   parameter.node.addDependency(permission, trigger);
+  const provider = fn.stack.node.tryFindChild(TRIGGER_PROVIDER)?.node.tryFindChild('Handler');
+  if (CfnResource.isCfnResource(provider)) provider.addPropertyOverride('Runtime', EMULATOR_RUNTIME.name);
 }
 
 /** Keeps the migrations in order without their triggers: once the rule has started the first, each success starts the next. */

@@ -54,6 +54,10 @@ describe("with relaybox:emulator, a user's own stack", () => {
     expect(parameter?.['DependsOn']).toEqual([permission, ...idsOf('Custom::Trigger')]);
   });
 
+  test("runs every function on a runtime that LocalStack has, including the CDK's own", () => {
+    template.allResourcesProperties('AWS::Lambda::Function', { Runtime: 'nodejs24.x' });
+  });
+
   test('does not migrate with atDeploy: false', () => {
     Template.fromStack(
       ownStack(true, { tables: { schema: 'public' }, migration: { atDeploy: false } }),
