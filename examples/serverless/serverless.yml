@@ -2,7 +2,7 @@ service: orders
 
 provider:
   name: aws
-  runtime: nodejs26.x
+  runtime: nodejs24.x # The newest that osls accepts.
   timeout: 30
   memorySize: 512
   iam:
