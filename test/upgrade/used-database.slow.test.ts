@@ -1,6 +1,6 @@
 /**
  * The newest migration, in a database that is in use. Nothing here names a release or a step, so a new migration meets it
- * too. One that reads rows fails at the limit of rows, as it would in a user's deployment.
+ * too. One that reads rows is refused at the limit of rows, as it would be in a user's deployment.
  */
 import assert from 'node:assert/strict';
 import { resolve } from 'node:path';
@@ -19,6 +19,9 @@ import { addSignsOfUse, BOXES, createOwnedDatabase, nameAuditColumns } from './u
 const release = inject('builds').find(({ version }) => version === lastWithOlderSchema?.version);
 assert(release);
 const today = await workingTree();
+
+/** Whether the newest migration reads rows on purpose. This one builds an index. */
+const READS_ROWS = true;
 
 const column = async (pool: pg.Pool, text: string) =>
   (await pool.query({ text, rowMode: 'array' })).rows.flat();
@@ -50,9 +53,12 @@ async function openReader(pool: pg.Pool) {
   onTestFinished(() => client.release(true));
   await client.query(`BEGIN ISOLATION LEVEL REPEATABLE READ; LOCK ${tables.join()} IN ACCESS SHARE MODE`);
   const [{ pid }] = (await client.query('SELECT pg_backend_pid() AS pid')).rows;
-  const waits = `SELECT waitstart FROM pg_locks WHERE NOT granted AND ${pid} = ANY (pg_blocking_pids(pid))`;
+  const blocked = `FROM pg_locks WHERE NOT granted AND ${pid} = ANY (pg_blocking_pids(pid))`;
+  const waits = `SELECT waitstart ${blocked} AND locktype = 'relation'`;
+  const buildWaits = async () =>
+    (await column(pool, `SELECT 1 ${blocked} AND locktype = 'virtualxid'`)).length > 0;
   return {
-    /** When two waits for its locks began. A migration may need no lock, and end. */
+    /** When two waits for its locks began. A migration may need no lock and end, or wait for its snapshot and block nobody. */
     async twoWaits(migration: Promise<unknown>): Promise<number[]> {
       let ended = false;
       const end = () => {
@@ -62,6 +68,7 @@ async function openReader(pool: pg.Pool) {
       const starts = new Set<number>();
       const look = async () => {
         for (const start of await column(pool, waits)) if (start) starts.add(Number(start));
+        if (await buildWaits()) end();
         return [...starts];
       };
       return await until(look, ({ length }) => ended || length >= 2);
@@ -86,8 +93,9 @@ test(`from ${release.version}: the migrate function warns, outwaits a reader, an
   const named = BOXES.filter((box) => isNamed('The trigger audit', box));
   for (const box of named) await nameAuditColumns(pool, box);
 
+  if (READS_ROWS) await expect(invoke({})).rejects.toThrow('--max-rows 72000000');
   const reader = await openReader(pool);
-  const deployment = invoke({});
+  const deployment = invoke(READS_ROWS ? { command: 'migrate', maxRows: 72_000_000 } : {});
   const waits = reader.twoWaits(deployment).finally(reader.end);
   await traffic.during(old, Promise.all([deployment, waits]));
 
