@@ -5,7 +5,7 @@
 import type { FilterName } from './filters.ts';
 
 /** A field that selects messages: a filter, or a search that only some commands have. */
-export type Selector = FilterName | 'group' | 'containing' | 'correlationId';
+export type Selector = FilterName | 'group' | 'containing';
 
 /** With `all`, a command needs one of its fields here. The other filters only narrow that down. */
 export const scopes = {
