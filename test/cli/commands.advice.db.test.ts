@@ -104,7 +104,7 @@ describe('a requeue after onFailed', () => {
     await work({ refunds: () => true });
     const id = String((await db.rows('inbox'))[0]?.id);
     const change = { id, copyId: randomUUID(), payload: '{}', note: '' };
-    expect(await db.operations.inbox.requeue([id], false)).toEqual([]);
+    expect(await db.operations.inbox.requeue([{ id }], false)).toEqual([]);
     expect(await db.operations.inbox.replace(change, false)).toEqual([]);
     expect(await db.rows('inbox')).toMatchObject([{ state: 3 }]);
   });
@@ -143,6 +143,21 @@ describe('a requeue after onFailed', () => {
     expect(await effects()).toEqual(['fulfilled d', 'refunded a', 'refunded b', 'refunded c']);
   });
 
+  it.each([
+    ['discard', 'the Failed message', 'b', ['fulfilled c', 'refunded a', 'refunded b']],
+    ['requeue', 'the message behind it', 'c', ['fulfilled b', 'fulfilled c', 'refunded a', 'refunded b']],
+  ])('is not advised by trace, whose %s works for %s', async (command, _, traced, expected) => {
+    await receive('a', 'b');
+    await work({ refunds: () => true });
+    await db.inbox.ingest([inboxRow({ externalMessageId: 'c', partitionKey: 'b' })]);
+    const lines = (await run(`trace ${traced}`)).stdout.match(new RegExp(`(?<=relaybox )${command} .*`, 'g'));
+    expect(lines).toHaveLength(1);
+    const words = lines?.[0].match(/'.*'|\S+/g) ?? [];
+    expect((await cli([...words, '--yes', '--url', db.url])).code).toBe(0);
+    await work({ fulfils: true });
+    expect(await effects()).toEqual(expected);
+  });
+
   it('spares an order whose hook runs only while the question waits', async () => {
     await receive('a', 'b');
     await work({});
@@ -152,7 +167,7 @@ describe('a requeue after onFailed', () => {
     await ask({ command: 'requeue', ids: [id] });
     await work({ refunds: () => true });
 
-    expect((await person.yes()).stdout).toMatch(/^1 requeued, 1 refused\n.*\n.*onFailed has run/);
+    expect((await person.yes()).stdout).toMatch(/^1 requeued, 1 refused\n.*\n.*has failed again/);
     await work({ fulfils: true });
     expect(await effects()).toEqual(['fulfilled b', 'refunded a']);
   });

@@ -5,7 +5,7 @@ import type { Row } from '../../port/rows.ts';
 import { OUT_OF_TIME, WaitLimit } from '../../port/wait-limit.ts';
 import type { RequestOf } from '../../requests/requests.ts';
 import type { Changed, Refused, ReplayResponse } from '../../responses/index.ts';
-import { inBatches, underLeases } from '../decide.ts';
+import { inBatches, underLeases } from '../batches.ts';
 import { noticeOf } from './notice.ts';
 import { closingNotice } from './overtaken.ts';
 import { type Candidate, candidateOf, pageOf } from './pages.ts';

@@ -328,7 +328,7 @@ describe('a batch with keys', () => {
     const { handler } = writing({ ...skip, parallelism: 2 }, async (names) => {
       if (names.length === 4) throw new Error('once');
       if (names[0] !== 'm2') return;
-      await db.operations.inbox.requeue([id], true);
+      await db.operations.inbox.requeue([{ id }], true);
       await rival.handler({});
     });
     await handler({});

@@ -4,10 +4,11 @@ import { seeded } from '../../../../local/demo/random.ts';
 import { State } from '../../../../shared/message/message.ts';
 import { pagesOf } from '../../../../shared/operations/requests/pages.ts';
 import type { RequestFor } from '../../../../shared/operations/requests/requests.ts';
-import { Selection } from '../../../../shared/operations/requests/selection.ts';
+import { inOneChange, Selection } from '../../../../shared/operations/requests/selection.ts';
 import type { Changed } from '../../../../shared/operations/responses/index.ts';
 import { engine } from '../../../support/engine/engine.ts';
-import { operatingOn } from '../../../support/engine/operations.ts';
+import { failedColumns, operatingOn } from '../../../support/engine/operations.ts';
+import { secondsFromNow } from '../../../support/engine/values.ts';
 import { keyedBacklog } from './keyed-backlog.ts';
 
 const db = await engine.createDatabase();
@@ -92,4 +93,88 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
       expect(backlog.outOfTurn()).toEqual([]);
     },
   );
+
+  const signed = { by: 'ada', reason: 'junk' };
+  const watch = { signal: new AbortController().signal, onPage() {} };
+
+  describe.each(['a script', 'a person', 'a list of ids'] as const)('a discard by %s', (who) => {
+    it.each([1, 2, 3, 4])('leaves no hole after any page, while heads run: seed %i', async (seed) => {
+      const random = seeded(seed);
+      const upTo = (most: number) => 1 + Math.floor(random() * most);
+      const backlog = keyedBacklog(db, box, random);
+      const entries = [
+        ...(await backlog.addRunning(3, 9, 1 + (seed % 4))),
+        ...(await backlog.addStuck(3, 9)),
+      ];
+      const action = { command: 'discard', ...signed } as const;
+      // Pages this small end inside keys, and among the messages that one worker holds.
+      const part = { all: true, ...backlog.lane, state: 'pending', limit: 1 + upTo(4) };
+      const reported: Changed[] = [];
+      async function send(request: Request) {
+        const answer = await ask(request);
+        if (request.dryRun) return answer;
+        reported.push(...answer.changed);
+        expect(await backlog.behindHoles()).toEqual([]);
+        // A lease ends just after the discard has met it, so the next page could take what it had held.
+        if (answer.refused.length > 0 && random() < 0.7) await backlog.endLeases();
+        if (random() < 0.1)
+          await ask({ command: 'requeue', now: true, all: true, ...backlog.lane, limit: 1 });
+        if (random() < 0.15) {
+          // Only another program leases outbox rows, and it knows no keys. So the relay does not wait for it.
+          if (box === 'outbox') await backlog.endLeases();
+          await backlog.work();
+        }
+        return answer;
+      }
+
+      if (who === 'a script') await Array.fromAsync(pagesOf((after) => send({ ...action, ...part, after })));
+      else if (who === 'a person')
+        await (await Selection.count(send, { action, parts: [part] }, watch)).change({}, watch);
+      else {
+        const [ids, next] = [entries.map(({ id }) => id), inOneChange(send)];
+        while (ids.length > 0) await next({ ...action, ids: ids.splice(-part.limit) });
+      }
+      await backlog.endLeases();
+      await backlog.work();
+
+      expect(await backlog.behindHoles()).toEqual([]);
+      expect(idsOf(await db.rows(box, { state: State.Discarded }))).toEqual(idsOf(reported));
+      expect(reported.length).toBeGreaterThan(9);
+    });
+  });
+
+  it.each([1, 2, 3, 4])('no change takes a message that has failed again unseen: seed %i', async (seed) => {
+    const random = seeded(seed);
+    const backlog = keyedBacklog(db, box, random);
+    const entries = await backlog.addSkipped(4, 8);
+    const untouched = new Set(entries.map(({ id }) => id));
+    const repaired = new Set<string>();
+    /** A colleague requeues some messages, and most of those fail again. */
+    async function repairSome(): Promise<void> {
+      for (const id of [...untouched].filter(() => random() < 0.08)) {
+        expect((await ask({ command: 'requeue', ids: [id] })).changed).toHaveLength(1);
+        const failure = failedColumns({ last_error: 'another reason', processed_at_utc: secondsFromNow(1) });
+        if (random() < 0.7) await db.update(box, failure, { id });
+        untouched.delete(id);
+        repaired.add(id);
+      }
+    }
+    async function send(request: Request) {
+      if (!request.dryRun) await repairSome();
+      const answer = await ask(request);
+      if (!request.dryRun) for (const { id } of answer.changed) untouched.delete(id);
+      return answer;
+    }
+    const action = { command: seed % 2 ? 'discard' : 'requeue', ...signed } as const;
+    const parts = seed > 2 ? [{ ids: [...untouched] }] : [{ all: true, ...backlog.lane, limit: 5 }];
+    const selection = await Selection.count(send, { action, parts }, watch);
+    await repairSome();
+    await selection.change({}, watch);
+
+    expect(repaired.size).toBeGreaterThan(0);
+    expect(idsOf(selection.refused)).toEqual([...repaired].sort());
+    expect(idsOf(selection.changed)).toEqual(idsOf(entries).filter((id) => !repaired.has(id)));
+    const discarded = await db.rows(box, { state: State.Discarded });
+    expect(idsOf(discarded)).toEqual(action.command === 'discard' ? idsOf(selection.changed) : []);
+  });
 });

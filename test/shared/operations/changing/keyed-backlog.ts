@@ -1,7 +1,9 @@
 /** Keyed messages in one lane of either box, and a real worker with `onFailedKey: 'skip'` that records what it runs. */
+import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { Deadline } from '../../../../shared/core/deadline.ts';
 import { silent } from '../../../../shared/core/telemetry.ts';
+import { State } from '../../../../shared/message/message.ts';
 import type { Box } from '../../../../shared/operations/responses/index.ts';
 import { runRelay } from '../../../../shared/outbox/relay.ts';
 import { relayDefaults } from '../../../../shared/outbox/relay-options.ts';
@@ -10,6 +12,7 @@ import { handlingOn } from '../../../support/engine/handling.ts';
 import { failedColumns } from '../../../support/engine/operations.ts';
 import type { EngineDatabase } from '../../../support/engine/test-engine.ts';
 import { secondsFromNow } from '../../../support/engine/values.ts';
+import { claimRequest } from '../../../support/inbox-rows.ts';
 import { LONG_MS } from '../../../support/patience.ts';
 
 /** A message's payload. */
@@ -88,9 +91,38 @@ export function keyedBacklog(db: EngineDatabase, box: Box, random: () => number)
         retry_count: n === 0 ? 1 : 0,
       }));
       // A change that selects nothing still creates the keys of its rows.
-      const heads = entries.slice(0, keys).map(({ id }) => id);
+      const heads = entries.slice(0, keys);
       if (box === 'inbox') await db.operations.inbox.requeue(heads, false);
       return entries;
+    },
+    /** Pending messages. A worker holds the first `running` of each key, until `endLeases`. */
+    async addRunning(keys: number, depth: number, running: number): Promise<Entry[]> {
+      const leased = { state: State.Processing, locked_until_utc: inAnHour };
+      const free = { state: State.Pending, locked_until_utc: null };
+      const entries = await add('running', keys, depth, ({ n }) =>
+        box === 'outbox' && n < running ? leased : free,
+      );
+      if (box === 'outbox') return entries;
+      await db.operations.inbox.requeue(entries.slice(0, keys), false);
+      const request = claimRequest({ limit: keys * running, perKey: running, leaseMs: 10 * LONG_MS });
+      assert.equal((await db.inbox.claim(request)).messages.length, keys * running);
+      return entries;
+    },
+    /** The worker dies, so its messages will run again. */
+    async endLeases(): Promise<void> {
+      if (box === 'inbox') await db.expireInboxLeases();
+      else await db.update(box, { locked_until_utc: secondsFromNow(-1) }, { state: State.Processing });
+    },
+    /** The messages that have run, or still can, behind a discarded one of their key. */
+    async behindHoles(): Promise<Entry[]> {
+      const rows = await db.rows(box);
+      const entries = rows.map(({ payload, state }) => ({
+        ...(JSON.parse(String(payload)) as Entry),
+        state,
+      }));
+      const discarded = entries.filter(({ state }) => state === State.Discarded);
+      const others = entries.filter(({ state }) => state !== State.Discarded);
+      return others.filter(({ key, n }) => discarded.some((hole) => hole.key === key && hole.n < n));
     },
     /** The messages that ran after a later one of their key, or twice. */
     outOfTurn(): Entry[] {

@@ -45,8 +45,8 @@ describe('a message that changed between the read and the write is left alone', 
     await inbox.claim(claimRequest());
     const before = await rowsOf('inbox_messages');
     const [running, due] = before.map(({ id }) => id);
-    await execute(pool, discardInbox(tables, { ids: [running], note: 'x', onlyFailed: false }));
-    await execute(pool, requeueInbox(tables, { ids: [running, due], afterOnFailed: false }));
+    await execute(pool, discardInbox(tables, { ids: [running], note: 'x', failures: '{}', takes: 'both' }));
+    await execute(pool, requeueInbox(tables, { ids: [running, due], failures: '{}', afterOnFailed: false }));
     expect(await rowsOf('inbox_messages')).toEqual(before);
   });
 
@@ -58,7 +58,10 @@ describe('a message that changed between the read and the write is left alone', 
     ];
     const before = await rowsOf('outbox_messages');
     const held = await lease(20_000);
-    await execute(pool, requeueOutbox(tables, { destination: 'orders', token: held?.token, ids }));
+    await execute(
+      pool,
+      requeueOutbox(tables, { failures: '{}', destination: 'orders', token: held?.token, ids }),
+    );
     await execute(
       pool,
       discardOutbox(tables, {
@@ -66,7 +69,8 @@ describe('a message that changed between the read and the write is left alone', 
         token: held?.token,
         ids: ids.slice(1),
         note: 'x',
-        onlyFailed: false,
+        failures: '{}',
+        takes: 'both',
       }),
     );
     expect(await rowsOf('outbox_messages')).toEqual(before);
@@ -79,7 +83,10 @@ it('a command whose own lease ran out changes nothing', async () => {
   const held = await lease(1);
   await sleep(20);
   const before = await rowsOf('outbox_messages');
-  await execute(pool, requeueOutbox(tables, { destination: 'orders', token: held?.token, ids: [failed] }));
+  await execute(
+    pool,
+    requeueOutbox(tables, { failures: '{}', destination: 'orders', token: held?.token, ids: [failed] }),
+  );
   await execute(
     pool,
     discardOutbox(tables, {
@@ -87,7 +94,8 @@ it('a command whose own lease ran out changes nothing', async () => {
       token: held?.token,
       ids: [failed],
       note: 'x',
-      onlyFailed: false,
+      failures: '{}',
+      takes: 'both',
     }),
   );
   await execute(pool, releaseFollowers(tables, { destination: 'orders', token: held?.token, keys: ['k'] }));

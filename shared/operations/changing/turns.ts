@@ -1,0 +1,125 @@
+/**
+ * Pages through messages in the order of their sequence.
+ *
+ * No index has that order. A sort for each page would make a change quadratic, and one sort of millions of rows would
+ * outlast its statement. So the selection is cut into slices, and the front of each slice is noted. A read then merges
+ * only the slices that can reach its front, and this process keeps the result for many pages. A request that reaches
+ * another process begins again, from its cursor.
+ */
+import { randomUUID } from 'node:crypto';
+import { Deadline } from '../../core/deadline.ts';
+import type { ListQuery, Operations, Turn } from '../port/port.ts';
+import { closingTime } from '../port/wait-limit.ts';
+import { sliceOf } from '../reading/slices.ts';
+import { demand } from '../requests/requests.ts';
+
+/** How many ids one read sorts. */
+const READ_AHEAD = 100_000;
+/** How many commands can take turns on one process without losing their ids. */
+const MAX_KEPT = 3;
+/** After this long, a request that is still cutting slices returns an empty page. */
+const SURVEY_MS = 15_000;
+const CURSOR = /^(?:(-?\d{1,19})\.([\da-f-]{36})\.)?[\da-f-]{36}$/;
+
+interface Slice {
+  readonly query: ListQuery;
+  /** No message of the slice comes before this one. */
+  readonly front: Turn;
+}
+
+/** By the cursor of the next page. */
+const kept = new Map<string, Pager>();
+
+export interface TurnRequest {
+  /** The selection, in the order of its index. */
+  readonly query: ListQuery;
+  readonly backwards: boolean;
+  readonly after: string | undefined;
+  readonly limit: number;
+}
+
+/** The ids may be stale, so check them again. The last page is never full, so the caller can add to it. */
+export async function pageInTurn(
+  store: Operations,
+  request: TurnRequest,
+): Promise<{ readonly ids: readonly string[]; readonly next: string | null }> {
+  const { after = '', limit } = request;
+  const pager = kept.get(after) ?? new Pager(request);
+  kept.delete(after);
+  const isReady = await pager.survey(store);
+  const page = isReady ? await pager.take(store, limit) : [];
+  const ids = page.map(({ id }) => id);
+  if (isReady && page.length < limit) return { ids, next: null };
+  const last = pager.last ? `${pager.last.sequence}.${pager.last.id}.` : '';
+  // The random part tells two commands apart that have reached the same message.
+  const next = `${last}${randomUUID()}`;
+  kept.set(next, pager);
+  for (const cursor of [...kept.keys()].slice(0, -MAX_KEPT)) kept.delete(cursor);
+  return { ids, next };
+}
+
+class Pager {
+  /** The last message that a page has had. */
+  last: Turn | undefined;
+  readonly #backwards: boolean;
+  /** The part of the selection that has not been cut into slices yet. */
+  #uncut: ListQuery | undefined;
+  /** The slices that may have messages beyond `#ahead`. */
+  #slices: Slice[] = [];
+  #ahead: Turn[] = [];
+
+  constructor({ query, backwards, after }: TurnRequest) {
+    const parts = after === undefined ? [] : CURSOR.exec(after);
+    demand(parts, 'The cursor must come from an earlier page of the same list.');
+    const [, sequence, id] = parts;
+    this.last = sequence && id ? { sequence: BigInt(sequence), id } : undefined;
+    this.#backwards = backwards;
+    this.#uncut = query;
+  }
+
+  /** Cuts the selection into slices. Returns false if that needs another request. */
+  async survey(store: Operations): Promise<boolean> {
+    const deadline = Deadline.in(Math.min(SURVEY_MS, closingTime().remainingMs() / 2));
+    while (this.#uncut) {
+      const query = await sliceOf(store, this.#uncut);
+      const [front] = await this.#sorted(store, query, this.last, 1);
+      if (front) this.#slices.push({ query, front });
+      this.#uncut = query.through && { ...query, after: query.through };
+      if (this.#uncut && deadline.remainingMs() <= 0) return false;
+    }
+    return true;
+  }
+
+  async take(store: Operations, count: number): Promise<Turn[]> {
+    if (this.#ahead.length < count && this.#slices.length > 0) await this.#readAhead(store);
+    const page = this.#ahead.splice(0, count);
+    this.last = page.at(-1) ?? this.last;
+    return page;
+  }
+
+  async #readAhead(store: Operations): Promise<void> {
+    const after = this.#ahead.at(-1) ?? this.last;
+    const finished = new Set<Slice>();
+    let merged: Turn[] = [];
+    for (const slice of this.#slices.sort((a, b) => this.#compare(a.front, b.front))) {
+      const end = merged[READ_AHEAD - 1];
+      if (end && this.#compare(end, slice.front) < 0) break;
+      const turns = await this.#sorted(store, slice.query, after, READ_AHEAD);
+      if (turns.length === 0) finished.add(slice);
+      merged = [...merged, ...turns].sort((a, b) => this.#compare(a, b)).slice(0, READ_AHEAD);
+    }
+    // A read that is not full has reached the end of every slice.
+    this.#slices = merged.length < READ_AHEAD ? [] : this.#slices.filter((slice) => !finished.has(slice));
+    this.#ahead = [...this.#ahead, ...merged];
+  }
+
+  async #sorted(store: Operations, slice: ListQuery, from: Turn | undefined, limit: number): Promise<Turn[]> {
+    const rows = await store.sequences({ ...slice, backwards: this.#backwards, from, limit });
+    return rows.map((row) => ({ sequence: BigInt(row.text('sequence')), id: row.text('id') }));
+  }
+
+  #compare(a: Turn, b: Turn): number {
+    const order = Number(a.sequence - b.sequence) || (a.id < b.id ? -1 : 1);
+    return this.#backwards ? -order : order;
+  }
+}
