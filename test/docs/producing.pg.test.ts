@@ -1,10 +1,11 @@
-/** What the manual says about ids and about the rights of `relaybox_add`. */
+/** What the manual says about ids, about delays and about the rights of `relaybox_add`. */
 import { readFileSync } from 'node:fs';
 import pg from 'pg';
 import { afterAll, beforeEach, expect, inject, onTestFinished, test, vi } from 'vitest';
 import { newId, type OutgoingMessage, type Publisher } from '../../shared/index.ts';
 import { createRelay, inboxHandler, withTransaction } from '../../shared/lambda/postgres/index.ts';
 import { testRelaybox } from '../../shared/testing/index.ts';
+import { extract } from '../support/guides.ts';
 
 const box = await testRelaybox({
   url: inject('postgresUrl'),
@@ -22,6 +23,33 @@ const add = (id: string) =>
     },
   );
 const cancel = (id: string) => withTransaction(({ outbox }) => outbox.cancel(id), { context: box.context() });
+
+const transaction: typeof withTransaction = (work) => withTransaction(work, { context: box.context() });
+
+test("the page's order is announced once, however often it is added", async () => {
+  const { announce } = await import(`${extract('../producing')}/announce.ts`);
+  const add = (orderId: string) => transaction((tools) => announce(tools, orderId));
+  expect([await add('A'), await add('A'), await add('B')]).toMatchObject([
+    { added: true },
+    { added: false },
+    { added: true },
+  ]);
+});
+
+test("the page's survey is sent after a day, unless it is withdrawn", async () => {
+  const { askTomorrow, withdraw } = await import(`${extract('../producing')}/survey.ts`);
+  const asked: unknown[] = [];
+  const handlers = [inboxHandler({ messageType: 'survey.due' }, ({ payload }) => void asked.push(payload))];
+  const kept = await transaction((tools) => askTomorrow(tools, 'kept'));
+  const withdrawn = await transaction((tools) => askTomorrow(tools, 'withdrawn'));
+  await box.runUntilIdle({ handlers });
+  expect(asked).toEqual([]);
+  expect(await transaction((tools) => withdraw(tools, withdrawn.id))).toBe('cancelled');
+  await box.advance('1d');
+  await box.runUntilIdle({ handlers });
+  expect(asked).toEqual([{ orderId: 'kept' }]);
+  expect(await transaction((tools) => withdraw(tools, kept.id))).toBe('too-late');
+});
 
 const publisher: Publisher<OutgoingMessage> = {
   limits: { entries: 1, callBytes: 1_000, ordered: true },
