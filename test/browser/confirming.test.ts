@@ -87,6 +87,46 @@ it('leaves and reports what a colleague requeues, at the question and between tw
   expect(await idsIn(PENDING)).toEqual([early, late]);
 });
 
+it('spares a message that has failed again since the list showed it, or since the count', async () => {
+  const [early, late, ...junk] = await add(4, { ...failed, processed_at_utc: daysAgo(1) });
+  const page = await open(FAILED_PAYMENTS);
+  await button(page, 'Discard all matching').waitFor();
+  await db.update('inbox', failed, { id: early });
+  const yes = await askToDiscard(page, '3');
+  await db.update('inbox', failed, { id: late });
+  await yes();
+  await see(page, 'Discarded 2 messages. 2 left unchanged: The message has been requeued since you saw it');
+  expect(await idsIn(DISCARDED)).toEqual(junk);
+});
+
+it.each(['Discard', 'Requeue'])(
+  'offers no %s of a message that has failed again behind its page',
+  async (verb) => {
+    const [id] = await add(1, { ...failed, processed_at_utc: daysAgo(1) });
+    const page = await open(`message?id=${id}`);
+    await button(page, verb).waitFor();
+    await db.update('inbox', failed);
+    await button(page, verb).click();
+    await see(page, 'has failed again');
+    expect(await button(page, `${verb} 1 message`).count()).toBe(0);
+  },
+);
+
+it('promises a start after a requeue only if the type has a handler', async () => {
+  for (const sentence of ['No handler seems to serve the type "pay"', 'usually within a minute']) {
+    await add(2, failed);
+    const page = await open(FAILED_PAYMENTS);
+    await button(page, 'Requeue all matching').click();
+    await button(page, 'Requeue 2 messages').click();
+    await see(page, 'Requeued 2 messages.');
+    expect((await page.getByRole('status').textContent())?.split('. ')).toEqual([
+      'Requeued 2 messages',
+      expect.stringContaining(sentence),
+    ]);
+    await db.instance().inbox.claim(claimRequest({ messageType: 'pay' }));
+  }
+});
+
 it('spares the backlog of a type that gets its handler while the dialog is open', async () => {
   const junk = await add(3, { message_type: 'junk' });
   await add(5, {});

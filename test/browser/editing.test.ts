@@ -60,3 +60,40 @@ it('keeps a refused edit, sends it with consent, and links to its new id', async
   await link(page.getByRole('status'), String(copy?.id)).click();
   await see(page, 'Payload replaced by bob');
 });
+
+it('keeps an edit through Escape and Back, and drops it at Cancel', async () => {
+  const page = await editing(await row(failedColumns()), '{"fixed":42}');
+  for (let times = 0; times < 3; times++) await page.keyboard.press('Escape');
+  await see(page, 'Your edit has not been sent.');
+  await page.evaluate(() => location.assign('#failed'));
+  await page.getByText('Failed messages by reason').waitFor();
+  expect(await editor(page).inputValue()).toBe('{"fixed":42}');
+  await button(page, 'Cancel').click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+});
+
+it.each(['inbox', 'outbox'] as const)('knows your own edit in the %s after a lost answer', async (box) => {
+  const page = await editing(await db.insert(box, failedColumns()), '{"fixed":42}');
+  let edits = 0;
+  await page.route('**/requests', async (route) => {
+    if (typeof route.request().postDataJSON().payload !== 'string' || ++edits > 1) return route.continue();
+    await route.fetch();
+    await route.abort();
+  });
+  await confirm(page);
+  await see(page, 'Your edit may have been made all the same.');
+  await confirm(page);
+  await see(page, 'a later check found your edit made');
+  expect(await db.rows(box, { state: 0 })).toMatchObject([{ payload: '{"fixed":42}' }]);
+});
+
+it('offers no edit of a message that has failed again since its page was loaded', async () => {
+  const id = await row(failedColumns({ processed_at_utc: daysAgo(1) }));
+  const page = await browser.newPage();
+  await page.goto(`${running.url}#message?id=${id}`);
+  await button(page, 'Edit and requeue').waitFor();
+  await db.update('outbox', failedColumns());
+  await button(page, 'Edit and requeue').click();
+  await see(page, 'has failed again');
+  expect(await button(page, 'Requeue 1 message').count()).toBe(0);
+});

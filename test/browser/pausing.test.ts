@@ -3,6 +3,7 @@ import { afterAll, beforeEach, expect, it } from 'vitest';
 import { startConsoleProcess } from '../support/console.ts';
 import { engine } from '../support/engine/engine.ts';
 import { operatingOn } from '../support/engine/operations.ts';
+import { secondsFromNow } from '../support/engine/values.ts';
 import { button, inspect, see, watchedBrowser } from './browser.ts';
 
 const db = await engine.createDatabase();
@@ -64,6 +65,41 @@ it('says whose pause a resume ends, and asks again if it has become another one'
   await confirm(page, 'Resume');
   await see(page, 'Resumed orders. This ended the pause by grace');
   expect(await pauses()).toEqual([]);
+});
+
+it('replaces no pause that a script has made under the same name, until you have seen it', async () => {
+  const page = await pausingByName('orders');
+  await page.getByLabel('Duration').selectOption('900');
+  await pause('bob');
+  await confirm(page, 'Pause');
+  await see(page, 'Take over the pause by bob (charges twice), which lasts until it is resumed');
+  expect(await pauses()).toMatchObject([{ reason: 'charges twice', until: null }]);
+});
+
+it('takes a tick only for the pause that it names', async () => {
+  await pause('ada');
+  const page = await open();
+  await button(page, 'Resume orders').click();
+  await pause('grace', { takeOver: true });
+  await confirm(page, 'Resume');
+  await page.getByLabel('Take over the pause by grace').check();
+  await pause('linus', { takeOver: true });
+  await confirm(page, 'Resume');
+  expect(await page.getByLabel('Take over the pause by linus').isChecked()).toBe(false);
+  expect(await pauses()).toMatchObject([{ by: 'linus' }]);
+});
+
+it("leaves the handler's hold if a colleague has confirmed the same resume first", async () => {
+  await db.insert('inbox', { message_type: 'pay' });
+  await ask({ command: 'pause', messageType: 'pay', by: 'ada', reason: 'INC-12' });
+  await db.update('inboxLanes', { throttled_until_utc: secondsFromNow(3600) });
+  const [first, second] = [await open(), await open()];
+  for (const page of [first, second]) await button(page, 'Resume pay').click();
+  await confirm(first, 'Resume');
+  await see(first, 'Resumed pay.');
+  await confirm(second, 'Resume');
+  await see(second, 'pay had already been resumed.');
+  expect((await ask({ command: 'status' })).lanes).toMatchObject([{ state: 'throttled' }]);
 });
 
 it('refuses a name that would stop nothing, and takes a consent only for that name', async () => {

@@ -5,7 +5,6 @@ import { flagIn } from './refusal.ts';
 /** The flags that lift a refusal. In a dialog, each is a checkbox that appears with its refusal. */
 const CONSENTS = [
   { flag: '--force', field: 'force', label: 'Pause this name anyway, before its first use' },
-  { flag: '--take-over', field: 'takeOver', label: "Take over the other person's pause" },
   { flag: '--allow-duplicates', field: 'allowDuplicates', label: 'Requeue it, even if it is handled twice' },
   { flag: '--after-on-failed', field: 'afterOnFailed', label: 'Requeue it, although its onFailed has run' },
 ] as const;

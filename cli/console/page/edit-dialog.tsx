@@ -1,35 +1,64 @@
+import { useState } from 'preact/hooks';
+import { failuresOf } from '../../../shared/operations/requests/selection.ts';
 import type { ShownMessage } from '../../../shared/operations/responses/index.ts';
 import { oneLine } from '../../../shared/operations/wording/format.ts';
+import { repairedIn } from '../../../shared/operations/wording/replaced.ts';
 import type { Request } from '../../target.ts';
-import { ask, useApp, useAsk } from './api.ts';
+import { ask, Refusal, useApp, useAsk } from './api.ts';
 import { useConsents } from './consents.tsx';
 import { Dialog, type DialogProps, Reason } from './dialogs.tsx';
 import { withLayoutOf } from './edit.ts';
 import { summary } from './outcome.ts';
 import { Alert } from './parts.tsx';
 import { formatted } from './payload-text.ts';
+import { withoutFlag } from './refusal.ts';
+
+const UNSURE = 'Your edit may have been made all the same. Confirm again to check that.';
+const EARLIER_EDIT =
+  'Your earlier text was requeued, although its answer was lost. What you have changed since was not sent.';
 
 /** Requeues one message with an edited payload. A refusal leaves the dialog open, and so keeps the operator's text. */
-export function EditDialog({ message: { id, box, messageType } }: { message: ShownMessage }) {
+export function EditDialog({ message }: { message: ShownMessage }) {
+  const { id, box, messageType } = message;
   const { about } = useApp();
-  const request: Request<'requeue'> = { command: 'requeue', ids: [id], box };
+  const request: Request<'requeue'> = { command: 'requeue', ids: [id], box, seen: failuresOf([message]) };
   const dry = useAsk({ ...request, dryRun: true });
   const shown = useAsk({ command: 'show', id, payload: true });
-  const original = shown.data?.messages.find((message) => message.box === box)?.payload;
+  const original = shown.data?.messages.find((each) => each.box === box)?.payload;
   const foreseen = dry.data?.refused[0]?.reason;
   const { ticked, isOffered, boxes, offer } = useConsents(foreseen);
   const isReady = dry.data !== undefined && original !== undefined && (!foreseen || isOffered);
+  const [isEdited, setEdited] = useState(false);
+  /** The payloads of the requests that got no answer, and may have been applied all the same. */
+  const [unanswered] = useState(new Set<string>());
 
   const run: DialogProps['run'] = async (fields) => {
     const payload = withLayoutOf(original ?? '', fields['payload'] ?? '');
     const replaces = await digestOf(original ?? '');
-    const { changed, refused } = await ask({ ...request, ...fields, ...ticked, payload, replaces });
-    if (changed.length === 0) offer(new Error(refused[0]?.reason));
-    return summary('requeue', { changed, refused, remaining: 0 }, about);
+    const { changed, refused } = await ask({ ...request, ...fields, ...ticked, payload, replaces }).catch(
+      (error: Error) => {
+        if (error instanceof Refusal) throw error;
+        unanswered.add(payload);
+        throw new Error(`${withoutFlag(error.message)} ${UNSURE}`);
+      },
+    );
+    if (changed.length > 0)
+      return summary('requeue', { changed, refused, remaining: 0, lanes: [message.lane] }, about);
+    const repaired = unanswered.size > 0 ? await repairOf(message) : undefined;
+    if (repaired?.payload === undefined || !unanswered.has(repaired.payload))
+      return offer(new Error(refused[0]?.reason));
+    if (repaired.payload !== payload) throw new Error(EARLIER_EDIT);
+    const newId = repaired.id === id ? '' : ` Its new id is ${repaired.id}.`;
+    return `Requeued 1 message.${newId} An answer was lost, and a later check found your edit made.`;
   };
 
   return (
-    <Dialog title="Edit and requeue" run={run} confirm={isReady ? 'Requeue 1 message' : undefined}>
+    <Dialog
+      title="Edit and requeue"
+      run={run}
+      isEdited={isEdited}
+      confirm={isReady ? 'Requeue 1 message' : undefined}
+    >
       <p class="subject">
         {oneLine(messageType)} · {id}
       </p>
@@ -39,7 +68,14 @@ export function EditDialog({ message: { id, box, messageType } }: { message: Sho
       {original !== undefined && (
         <label>
           Payload
-          <textarea name="payload" required rows={12} spellcheck={false} defaultValue={formatted(original)} />
+          <textarea
+            name="payload"
+            required
+            rows={12}
+            spellcheck={false}
+            defaultValue={formatted(original)}
+            onInput={({ currentTarget }) => setEdited(currentTarget.value !== currentTarget.defaultValue)}
+          />
         </label>
       )}
       <Reason required />
@@ -48,6 +84,18 @@ export function EditDialog({ message: { id, box, messageType } }: { message: Sho
       {boxes}
     </Dialog>
   );
+}
+
+/** The message as an edit has left it since the page showed it, if there was one. In the outbox, it has a new id. */
+async function repairOf({ id, box, original }: ShownMessage): Promise<ShownMessage | undefined> {
+  async function look(wanted: string): Promise<ShownMessage | undefined> {
+    const { messages } = await ask({ command: 'show', id: wanted, payload: true });
+    return messages.find((message) => message.box === box);
+  }
+  const now = await look(id);
+  if (box === 'inbox') return now?.original?.id === original?.id ? undefined : now;
+  const newId = repairedIn(now?.lastError ?? null);
+  return newId === undefined ? undefined : await look(newId);
 }
 
 async function digestOf(text: string): Promise<string> {
