@@ -3,6 +3,7 @@ import {
   justDueSeconds,
   refundedSearch,
   retiredDays,
+  turnSeconds,
   waitsSearch,
 } from '../../../operations/reading/status.ts';
 import { countLimit } from '../../../operations/responses/index.ts';
@@ -55,8 +56,15 @@ function whyItWaits(alias: string): string {
  * The row `i` is parked behind the head of the key `k`, which waits or has only just become due. A replayed row has a due
  * time, and is left out because its creation says nothing about its wait.
  */
-const behindWaitingHead = `k.[HeadSequence] <> i.[Sequence] AND i.[NextAttemptAtUtc] IS NULL
+const behindWaitingHead = `k.[Blocked] = 0 AND k.[HeadSequence] <> i.[Sequence] AND i.[NextAttemptAtUtc] IS NULL
       AND k.[NextAttemptAtUtc] > DATEADD(second, -${justDueSeconds}, ${now})`;
+
+/** 1 if the row `i` is not the next to run of the key `k`. A key may lack its row until maintenance repairs it. */
+const isParked = 'CASE WHEN k.[Blocked] = 0 AND k.[HeadSequence] = i.[Sequence] THEN 0 ELSE 1 END';
+
+/** The head of the key `k` has another type than the row `i`, and is not just taking its turn. */
+const behindOtherType = `k.[LaneDigest] <> i.[LaneDigest]
+      AND (k.[Blocked] = 1 OR k.[NextAttemptAtUtc] IS NOT NULL OR i.[CreatedAtUtc] < DATEADD(second, -${turnSeconds}, ${now}))`;
 
 /**
  * Fills `@keyed` with the rows that may be parked. One bounded scan serves all lanes, because the index is ordered by key.
@@ -127,7 +135,8 @@ SELECT l.[Consumer] AS [consumer], l.[MessageType] AS [message_type],
   due_keys.[Busy] AS [keys_come_busy],
   ready_rows.[Expired] + due_rows.[Expired] + ready_keys.[Expired] + due_keys.[Expired] AS [expired],
   waiting_keys.[Free] AS [keys_waiting], waiting_keys.[Busy] AS [keys_waiting_busy],
-  ISNULL(parked_rows.[Parked], 0) AS [parked], ISNULL(parked_rows.[Seen], 0) AS [parked_seen], failed_rows.[Failed] AS [failed],
+  ISNULL(parked_rows.[Parked], 0) AS [parked], ISNULL(parked_rows.[Seen], 0) AS [parked_seen],
+  parked_rows.[HeldUp] AS [held_up], failed_rows.[Failed] AS [failed],
   ${blockedKeys(`i.[BlocksKey] FROM ${failed}`)} AS [blocked],
   ${age('oldest_due.[Since]')} AS [oldest_due_seconds], ${age('lane_row.[LastClaimAtUtc]')} AS [last_claim_seconds],
   CASE WHEN lane_row.[ThrottledUntilUtc] > ${now} THEN ${iso('lane_row.[ThrottledUntilUtc]')} END AS [throttled_until],
@@ -157,14 +166,15 @@ CROSS APPLY (
   ) AS s
 ) AS failed_rows
 LEFT JOIN (
-  SELECT i.[LaneDigest], SUM(CASE WHEN k.[HeadSequence] = i.[Sequence] THEN 0 ELSE 1 END) AS [Parked],
+  SELECT i.[LaneDigest], SUM(${isParked}) AS [Parked],
+    SUM(CASE WHEN ${behindOtherType} THEN 1 ELSE 0 END) AS [HeldUp],
     IIF(MAX(i.[Sampled] * (1 - i.[IsJob])) = 1, @sampled, SUM(1 - i.[Sampled])) AS [Seen],
     MIN(CASE WHEN ${behindWaitingHead} THEN i.[CreatedAtUtc] END) AS [HeldSince]
   FROM (
     SELECT s.[LaneDigest], s.[KeyDigest], s.[Sequence], s.[CreatedAtUtc], s.[NextAttemptAtUtc], s.[IsJob], MAX(s.[Sampled]) AS [Sampled]
     FROM @keyed AS s GROUP BY s.[LaneDigest], s.[KeyDigest], s.[Sequence], s.[CreatedAtUtc], s.[NextAttemptAtUtc], s.[IsJob]
   ) AS i
-  LEFT JOIN ${names.keys} AS k ${dirty} ON k.[KeyDigest] = i.[KeyDigest] AND k.[Blocked] = 0
+  LEFT JOIN ${names.keys} AS k ${dirty} ON k.[KeyDigest] = i.[KeyDigest]
   GROUP BY i.[LaneDigest]
 ) AS parked_rows ON parked_rows.[LaneDigest] = l.[LaneDigest]
 CROSS APPLY (SELECT MIN(t.[Since]) AS [Since] FROM (
