@@ -1,6 +1,8 @@
 import { Deadline } from '../../../shared/core/deadline.ts';
 import { NotYet, RetryAfter } from '../../../shared/core/errors.ts';
-import { inboxRow } from '../inbox-rows.ts';
+import { claimRequest, inboxRow } from '../inbox-rows.ts';
+import { LONG_MS } from '../patience.ts';
+import { engine } from './engine.ts';
 import { handlingOn } from './handling.ts';
 import type { EngineDatabase } from './test-engine.ts';
 import { daysAgo } from './values.ts';
@@ -22,4 +24,29 @@ export async function addWaitingJobs(db: EngineDatabase): Promise<Record<'poll' 
   await db.insert('inbox', scheduled);
   const idOf = async (id: string) => String((await db.rows('inbox', { external_message_id: id }))[0]?.id);
   return { poll: await idOf('poll-0'), retry: await idOf('retry'), job: await db.insert('inbox', scheduled) };
+}
+
+/** Adds a job of the type `remind`, which is due in a day. */
+export async function addKeyedJob(db: EngineDatabase, jobKey: string, delaySeconds = 86_400): Promise<void> {
+  const inbox =
+    engine.name === 'postgres'
+      ? (await import('../../../shared/engines/postgres/index.ts')).postgresInbox()
+      : (await import('../../../shared/engines/sqlserver/index.ts')).sqlServerInbox();
+  const { tx, commit } = await db.begin();
+  await inbox.add(tx, [{ messageType: 'remind', jobKey, payload: {}, delaySeconds }]);
+  await commit();
+}
+
+/** Adds that job behind an earlier one of its key. */
+export async function addJobBehindAnother(
+  db: EngineDatabase,
+  jobKey: string,
+  earlier: 'runs' | 'retries' | 'is Failed',
+): Promise<void> {
+  await addKeyedJob(db, jobKey, 0);
+  const { messages } = await db.inbox.claim(claimRequest({ messageType: 'remind', leaseMs: LONG_MS }));
+  const retryInSeconds = earlier === 'retries' ? 3_600 : undefined;
+  const failures = messages.map((message) => ({ message, reason: 'no mail', retryInSeconds }));
+  if (earlier !== 'runs') await db.inbox.markFailed(failures, { onFailedKey: 'block' });
+  await addKeyedJob(db, jobKey);
 }

@@ -12,7 +12,7 @@ import { keptDueSince } from '../inbox/settle.ts';
 import { binary, type Names } from '../names.ts';
 import { free, isKeyedJob, iso, now, paused } from '../sql.ts';
 import { inboxDueFirst, retrying } from './samples.ts';
-import { age, keyedRows, scanLimit, tried } from './shared.ts';
+import { age, keyedRows, scanLimit, tried, waits } from './shared.ts';
 import { blockedKeys, laneState, looseScan } from './status-parts.ts';
 
 /** A value of the head `r` of the key `i`. */
@@ -62,6 +62,13 @@ const behindWaitingHead = `k.[Blocked] = 0 AND k.[HeadSequence] <> i.[Sequence] 
 /** 1 if the row `i` is not the next to run of the key `k`. A key may lack its row until maintenance repairs it. */
 const isParked = 'CASE WHEN k.[Blocked] = 0 AND k.[HeadSequence] = i.[Sequence] THEN 0 ELSE 1 END';
 
+/** 1 if it is scheduled too, which only a job with a `jobKey` can be. */
+const parkedJob = `i.[Scheduled] * ${isParked}`;
+
+/** `LEAST` needs SQL Server 2022. */
+const nextWait = `CASE WHEN next_waits.[NextAt] IS NULL OR parked_rows.[NextAt] < next_waits.[NextAt]
+    THEN parked_rows.[NextAt] ELSE next_waits.[NextAt] END`;
+
 /** The head of the key `k` has another type than the row `i`, and is not just taking its turn. */
 const behindOtherType = `k.[LaneDigest] <> i.[LaneDigest]
       AND (k.[Blocked] = 1 OR k.[NextAttemptAtUtc] IS NOT NULL OR i.[CreatedAtUtc] < DATEADD(second, -${turnSeconds}, ${now}))`;
@@ -77,21 +84,23 @@ function keyedSample(
   rows: (index: FilteredIndex) => string,
   failed: string,
 ): string {
-  const values = `r.[LaneDigest], r.[KeyDigest], r.[Sequence], r.[CreatedAtUtc], r.[NextAttemptAtUtc], IIF(${isKeyedJob('r')}, 1, 0) AS [IsJob]`;
+  const values = `r.[LaneDigest], r.[KeyDigest], r.[Sequence], r.[CreatedAtUtc], r.[NextAttemptAtUtc], IIF(${isKeyedJob('r')}, 1, 0) AS [IsJob],
+  IIF(${waits('r')} AND NOT ${tried('r')}, 1, 0) AS [Scheduled]`;
   const insert =
-    'INSERT INTO @keyed ([LaneDigest], [KeyDigest], [Sequence], [CreatedAtUtc], [NextAttemptAtUtc], [IsJob], [Sampled])';
+    'INSERT INTO @keyed ([LaneDigest], [KeyDigest], [Sequence], [CreatedAtUtc], [NextAttemptAtUtc], [IsJob], [Scheduled], [Sampled])';
   const first = (head: string, from: string, order: string): string =>
     `SELECT * FROM (SELECT TOP (${waitsSearch}) i.[KeyDigest], ${head} AS [Head] FROM ${from} ORDER BY ${order}) AS s`;
   return `
 DECLARE @keyed TABLE ([LaneDigest] BINARY(32) NOT NULL, [KeyDigest] BINARY(32) NOT NULL, [Sequence] BIGINT NULL,
-  [CreatedAtUtc] DATETIMEOFFSET NULL, [NextAttemptAtUtc] DATETIMEOFFSET NULL, [IsJob] INT NOT NULL, [Sampled] INT NOT NULL);
+  [CreatedAtUtc] DATETIMEOFFSET NULL, [NextAttemptAtUtc] DATETIMEOFFSET NULL, [IsJob] INT NOT NULL,
+  [Scheduled] INT NOT NULL, [Sampled] INT NOT NULL);
 DECLARE @sampled INT;
 ${insert}
 SELECT TOP (${limit}) ${values}, 1 FROM ${keyedRows(names)};
 SET @sampled = @@ROWCOUNT;
 IF @sampled = ${limit}
 ${insert}
-SELECT TOP (${limit}) b.[LaneDigest], b.[KeyDigest], b.[Sequence], b.[CreatedAtUtc], b.[NextAttemptAtUtc], b.[IsJob], 0
+SELECT TOP (${limit}) b.[LaneDigest], b.[KeyDigest], b.[Sequence], b.[CreatedAtUtc], b.[NextAttemptAtUtc], b.[IsJob], b.[Scheduled], 0
 FROM @lanes AS l CROSS APPLY (
   ${first('i.[HeadSequence]', rows('keys_index_waiting'), 'i.[NextAttemptAtUtc]')}
   UNION ALL ${first('i.[Sequence]', `${failed} AND i.[BlocksKey] = 1`, 'i.[Id]')}
@@ -142,7 +151,7 @@ SELECT l.[Consumer] AS [consumer], l.[MessageType] AS [message_type],
   CASE WHEN lane_row.[ThrottledUntilUtc] > ${now} THEN ${iso('lane_row.[ThrottledUntilUtc]')} END AS [throttled_until],
   lane_row.[ThrottledReason] AS [throttled_reason], lane_row.[StartLog] AS [start_log],
   next_waits.[Scheduled] AS [waits_scheduled], next_waits.[NotYet] AS [waits_not_yet],
-  ${iso('next_waits.[NextAt]')} AS [waits_next_at],
+  parked_rows.[Jobs] AS [waits_parked], ${iso(nextWait)} AS [waits_next_at],
   retry_sample.[Retries] AS [retries], ${age('parked_rows.[HeldSince]')} AS [held_seconds],
   failed_rows.[Missed] AS [on_failed_missed], ${laneState}
 FROM @lanes AS l
@@ -168,10 +177,12 @@ CROSS APPLY (
 LEFT JOIN (
   SELECT i.[LaneDigest], SUM(${isParked}) AS [Parked],
     SUM(CASE WHEN ${behindOtherType} THEN 1 ELSE 0 END) AS [HeldUp],
+    SUM(${parkedJob}) AS [Jobs], MIN(CASE WHEN ${parkedJob} = 1 THEN i.[NextAttemptAtUtc] END) AS [NextAt],
     IIF(MAX(i.[Sampled] * (1 - i.[IsJob])) = 1, @sampled, SUM(1 - i.[Sampled])) AS [Seen],
     MIN(CASE WHEN ${behindWaitingHead} THEN i.[CreatedAtUtc] END) AS [HeldSince]
   FROM (
-    SELECT s.[LaneDigest], s.[KeyDigest], s.[Sequence], s.[CreatedAtUtc], s.[NextAttemptAtUtc], s.[IsJob], MAX(s.[Sampled]) AS [Sampled]
+    SELECT s.[LaneDigest], s.[KeyDigest], s.[Sequence], s.[CreatedAtUtc], s.[NextAttemptAtUtc], s.[IsJob],
+      MAX(s.[Scheduled]) AS [Scheduled], MAX(s.[Sampled]) AS [Sampled]
     FROM @keyed AS s GROUP BY s.[LaneDigest], s.[KeyDigest], s.[Sequence], s.[CreatedAtUtc], s.[NextAttemptAtUtc], s.[IsJob]
   ) AS i
   LEFT JOIN ${names.keys} AS k ${dirty} ON k.[KeyDigest] = i.[KeyDigest]
