@@ -184,7 +184,7 @@ describe('a requeue after onFailed', () => {
     await receive('a', 'b', 'c', 'd');
     await work({ refunds: (order) => order !== 'b' });
     const [advice = '', list] = (await adviceOn(/onFailed did not complete/)).split('\nrelaybox ');
-    const [, sign = ''] = /"relaybox show" says "(.+?)"/.exec(advice) ?? expect.fail(advice);
+    const [, sign = ''] = /details say "(.+?)".*"relaybox show"/.exec(advice) ?? expect.fail(advice);
 
     await run(`requeue ${(await shownWith(sign, list)).join(' ')} --yes`);
     await work({ refunds: () => true });

@@ -1,89 +1,61 @@
 /**
- * The doctor's check for messages that fail for one reason, whether they are Failed or still retrying. It tells of many,
- * and of a few if none gets through in their lane.
+ * The doctor's check for messages that are retried for one reason. It tells of many, and of a few if none gets through
+ * in their lane. The reason of Failed messages is part of their lane's finding.
  */
 import { type Found, nextStep } from '../port/findings.ts';
 import type { Operations } from '../port/port.ts';
 import { recentIn, uncountedAmong } from '../reading/throughput.ts';
+import type { Box, Count, LaneName, LaneStatus } from '../responses/index.ts';
+import { laneTitle, oneLine, plural, total } from '../wording/format.ts';
 import {
-  type Box,
-  type Count,
-  countLimit,
-  type LaneName,
-  type LaneStatus,
-  type StatusResponse,
-} from '../responses/index.ts';
-import { amount, laneTitle, oneLine, plural, total } from '../wording/format.ts';
-import { patternOf } from '../wording/reasons.ts';
+  type Alike,
+  type Reasons,
+  reasonClause,
+  SAMPLED_LANES,
+  type SampledStatus,
+} from './reason-samples.ts';
 
 const MIN_ALIKE = 10;
-/** The check compares this many reasons of a lane. */
-const SAMPLE_ROWS = 1000;
-/** It looks into this many lanes of each box, for each of the two states. */
-const MAX_LANES = 20;
 /** If no lane has enough alike messages by itself, those of this many lanes are added up. */
 const ADDED_LANES = 5;
-/** Where `status` gave up among scheduled messages, the check reads on. The lanes of a box share this many rows. */
-const FURTHER_ROWS = 200_000;
 
 const UNAVAILABLE =
   'If a service that the handler calls is down, let the handler throw Unavailable, which uses up no retries.';
 
-type State = 'retrying' | 'failed';
-
-/** Messages whose reasons look alike. */
-interface Alike {
-  readonly pattern: string;
-  readonly lanes: readonly LaneName[];
-  readonly count: Count;
+interface Group extends Alike {
+  readonly lanes: readonly LaneStatus[];
 }
 
-export async function ofAlikeFailures(store: Operations, { lanes }: StatusResponse): Promise<Found[]> {
+export async function ofAlikeFailures(
+  store: Operations,
+  { lanes, reasons, error }: SampledStatus,
+): Promise<Found[]> {
+  if (error) throw error;
   const found: Found[] = [];
-  for (const state of ['retrying', 'failed'] as const) {
-    for (const [box, ofBox] of Map.groupBy(lanes, ({ lane }) => lane.box))
-      found.push(...(await ofLanes(store, box, state, ofBox)));
-  }
+  for (const [box, ofBox] of Map.groupBy(lanes, ({ lane }) => lane.box))
+    found.push(...(await ofLanes(store, box, ofBox, reasons.retrying)));
   return found;
 }
 
 async function ofLanes(
   store: Operations,
   box: Box,
-  state: State,
   lanes: readonly LaneStatus[],
+  reasons: Reasons,
 ): Promise<Found[]> {
-  const counted = lanes
-    .map(({ lane, failed, retries }) => ({ lane, ...(state === 'failed' ? failed : retries) }))
-    .filter(({ count, more }) => count > 0 || more)
-    .sort((a, b) => b.count - a.count);
-  const chosen = counted.slice(0, MAX_LANES);
-  const rows = Math.max(
-    countLimit,
-    Math.floor(FURTHER_ROWS / Math.max(1, chosen.filter(({ more }) => more).length)),
-  );
-  const byLane: Alike[][] = [];
-  for (const { lane } of chosen) {
-    const sample = await (state === 'failed'
-      ? store.list({ ...lane, state, sort: [], limit: SAMPLE_ROWS, brief: true })
-      : store.sample({ lane, state, rows, most: SAMPLE_ROWS }));
-    const reasons = sample.map((row) => row.textOrNull('last_error'));
-    byLane.push(groupsIn(lane, reasons));
-  }
-  const paused = lanes.filter(({ pause }) => pause !== null).map(({ lane }) => lane);
+  const byLane = lanes
+    .toSorted((a, b) => b.retries.count - a.retries.count)
+    .map((status) => (reasons.get(status.lane) ?? []).map((alike) => ({ ...alike, lanes: [status] })));
   const many = worthTelling(byLane);
   const few = await withoutSuccess(store, box, byLane, many);
-  const found = [...many, ...few].map((alike) =>
-    state === 'failed' ? ofFailed(box, alike) : ofRetrying(box, alike, paused),
-  );
-  // Each lane with Failed messages has a finding of the check `lane` anyway.
-  const others = counted.slice(MAX_LANES).filter(({ count }) => count >= MIN_ALIKE).length;
-  return state === 'retrying' && others > 0 ? [...found, ofOtherLanes(box, others)] : found;
+  const found = [...many, ...few].map((group) => ofRetrying(box, group, reasons));
+  const others = lanes.filter(({ retries }) => retries.count >= MIN_ALIKE).slice(SAMPLED_LANES).length;
+  return others > 0 ? [...found, ofOtherLanes(box, others)] : found;
 }
 
 /** Each lane gives only its largest group, so that a lane with many reasons hides no other. */
-function worthTelling(byLane: readonly Alike[][]): Alike[] {
-  const largest = (groups: readonly Alike[]): Alike[] =>
+function worthTelling(byLane: readonly Group[][]): Group[] {
+  const largest = (groups: readonly Group[]): Group[] =>
     groups
       .filter(({ count }) => count.count >= MIN_ALIKE)
       .sort((a, b) => b.count.count - a.count.count)
@@ -96,35 +68,27 @@ function worthTelling(byLane: readonly Alike[][]): Alike[] {
 async function withoutSuccess(
   store: Operations,
   box: Box,
-  byLane: readonly Alike[][],
-  told: readonly Alike[],
-): Promise<Alike[]> {
-  const groups = byLane
-    .flatMap((ofLane) => ofLane.toSorted((a, b) => b.count.count - a.count.count).slice(0, 1))
-    .filter(({ lanes: [lane] }) => !told.some(({ lanes }) => lanes.some((other) => other === lane)));
-  if (groups.length === 0) return [];
-  const processedIn = await recentIn(store, box);
-  // A count that was cut short proves nothing.
-  const quiet = groups.filter(({ lanes }) =>
-    lanes.map(processedIn).every(({ count, more }) => count === 0 && !more),
-  );
-  const isUncounted = await uncountedAmong(
-    store,
-    quiet.flatMap(({ lanes }) => lanes),
-  );
-  return acrossLanes(quiet.filter(({ lanes }) => !lanes.some(isUncounted)));
-}
-
-function groupsIn(lane: LaneName, reasons: readonly (string | null)[]): Alike[] {
-  return [...Map.groupBy(reasons, patternOf)].map(([pattern, { length }]) => ({
-    pattern,
-    lanes: [lane],
-    count: { count: length, more: reasons.length === SAMPLE_ROWS },
-  }));
+  byLane: readonly Group[][],
+  told: readonly Group[],
+): Promise<Group[]> {
+  const named = told.flatMap(({ lanes }) => lanes);
+  const largest = byLane.flatMap((groups) => groups.slice(0, 1));
+  const untold = largest.flatMap(({ lanes }) => lanes).filter((status) => !named.includes(status));
+  let processedIn: ((lane: LaneName) => Count) | undefined;
+  const quiet: LaneName[] = [];
+  for (const { lane, recentlyProcessed } of untold) {
+    if (!recentlyProcessed) processedIn ??= await recentIn(store, box);
+    const processed = recentlyProcessed ?? processedIn?.(lane);
+    // A count that was cut short proves nothing.
+    if (processed?.count === 0 && !processed.more) quiet.push(lane);
+  }
+  const isUncounted = await uncountedAmong(store, quiet);
+  const isStuck = ({ lane }: LaneStatus): boolean => quiet.includes(lane) && !isUncounted(lane);
+  return acrossLanes(largest.filter(({ lanes }) => lanes.every(isStuck)));
 }
 
 /** One reason in several lanes is one finding. */
-function acrossLanes(groups: readonly Alike[]): Alike[] {
+function acrossLanes(groups: readonly Group[]): Group[] {
   return [...Map.groupBy(groups, ({ pattern }) => pattern)].map(([pattern, same]) => ({
     pattern,
     lanes: same.flatMap(({ lanes }) => lanes),
@@ -132,39 +96,30 @@ function acrossLanes(groups: readonly Alike[]): Alike[] {
   }));
 }
 
-function what({ pattern, lanes, count }: Alike, verb: string, verbOfOne = verb): string {
-  const names = lanes.map((lane) => oneLine(laneTitle(lane), 100)).join(', ');
-  if (count.count === 1) return `1 message in ${names} ${verbOfOne}: ${oneLine(pattern, 300)}`;
-  return `${count.more ? 'Many' : amount(count)} messages in ${names} ${verb} for the same reason: ${oneLine(pattern, 300)}`;
-}
-
-function ofFailed(box: Box, alike: Alike): Found {
-  return {
-    severity: 'warning',
-    what: what(alike, 'failed'),
-    ...nextStep('Fix the cause, then requeue the whole group.', { kind: 'groups', box }),
-  };
-}
-
-function ofRetrying(box: Box, alike: Alike, paused: readonly LaneName[]): Found {
+function ofRetrying(box: Box, group: Group, reasons: Reasons): Found {
+  const { lanes } = group;
+  const all = total(lanes.map(({ retries }) => retries));
+  const names = lanes.map(({ lane }) => oneLine(laneTitle(lane), 100)).join(', ');
+  const hasOthers = lanes.some(({ lane }) => reasons.get(lane)?.length !== 1);
   const pause = {
     outbox: 'Pause the lane to stop the retries, then fix the cause.',
     inbox: 'Pause the lane before the retries run out, then fix the cause.',
   }[box];
   const advice = [
-    alike.lanes.every((lane) => paused.includes(lane)) ? 'Fix the cause, then resume the lane.' : pause,
+    lanes.every((status) => status.pause) ? 'Fix the cause, then resume the lane.' : pause,
     'After the fix, requeue the messages with --now to end their wait.',
     ...(box === 'inbox' ? [UNAVAILABLE] : []),
   ].join(' ');
-  const [lane, ...others] = alike.lanes;
+  const [first, ...others] = lanes;
+  const verb = all.count === 1 && !all.more ? 'is' : 'are';
   return {
     severity: 'warning',
-    what: what(alike, 'are being retried', 'is being retried'),
+    what: `${plural(all, 'message')} in ${names} ${verb} being retried${reasonClause(all, group, hasOthers)}`,
     ...nextStep(advice, {
       kind: 'list',
       box,
       state: 'retrying',
-      ...(lane && others.length === 0 && { lane }),
+      ...(first && others.length === 0 && { lane: first.lane }),
     }),
   };
 }

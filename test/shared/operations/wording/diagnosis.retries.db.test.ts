@@ -180,7 +180,7 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
     await add(12, failing(900));
     expect((await ask({ command: 'status' })).lanes).toMatchObject([{ retries: { count: 0, more: true } }]);
     expect((await run('status')).stdout).not.toContain('retrying');
-    expect(await alike()).toMatchObject([{ what: expect.stringMatching(/^12 messages in mail .* 503$/) }]);
+    expect(await alike()).toMatchObject([{ what: expect.stringMatching(/^12\+ messages in mail .* 503$/) }]);
   });
 
   const succeed = (name: string) =>
@@ -227,7 +227,9 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
       await add(7, failing(600, name, `Only in ${name}`));
       await succeed(name);
     }
-    expect(await alike()).toMatchObject([{ what: expect.stringMatching(/^12 messages in .* is missing$/) }]);
+    expect(await alike()).toMatchObject([
+      { what: expect.stringMatching(/^26 messages in .*, 12 of them .* is missing$/) },
+    ]);
   });
 
   it('doctor says how many more failing lanes there are', async () => {
@@ -291,23 +293,17 @@ it("status counts a quiet lane's processed messages beside a busy one's", async 
   ]);
 });
 
-it.each([
-  ['are being retried', { next_attempt_at_utc: secondsFromNow(3_600) }],
-  ['failed', { state: 3, processed_at_utc: secondsFromNow(0) }],
-])(
-  'the doctor names the error of a few messages that %s, unless another gets through',
-  async (verb, columns) => {
-    const failing = { message_type: 'pay', retry_count: 1, last_error: 'No route', ...columns };
-    await db.insertMany('inbox', Array(3).fill(failing));
-    const told = async () =>
-      (await ask({ command: 'doctor' })).findings.filter(({ what }) => what.includes('No route'));
-    expect(await told()).toMatchObject([
-      { severity: 'warning', what: `3 messages in pay ${verb} for the same reason: No route` },
-    ]);
-    await db.insert('inbox', { message_type: 'pay', state: 2, processed_at_utc: secondsFromNow(0) });
-    expect(await told()).toEqual([]);
-  },
-);
+it('the doctor names the error of a few messages that are being retried, unless another gets through', async () => {
+  const failing = { message_type: 'pay', retry_count: 1, last_error: 'No route' };
+  await db.insertMany('inbox', Array(3).fill({ ...failing, next_attempt_at_utc: secondsFromNow(3_600) }));
+  const told = async () =>
+    (await ask({ command: 'doctor' })).findings.filter(({ what }) => what.includes('No route'));
+  expect(await told()).toMatchObject([
+    { severity: 'warning', what: '3 messages in pay are being retried for the same reason: No route' },
+  ]);
+  await db.insert('inbox', { message_type: 'pay', state: 2, processed_at_utc: secondsFromNow(0) });
+  expect(await told()).toEqual([]);
+});
 
 it.each([
   ['keep', 1],
