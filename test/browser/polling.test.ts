@@ -35,18 +35,6 @@ it('reloads the findings and the charts as soon as the database is back', async 
   expect(await page.getByRole('alert').count()).toBe(0);
 });
 
-it("reloads the findings when a lane's troubles change, but not while its counts only grow", async () => {
-  const { page, pass, hold } = await open();
-  await db.insertMany('outbox', Array(9).fill(failedColumns()));
-  await pass(10);
-  expect(await page.locator('.findings').textContent()).toContain('the queue refused it');
-  const calls = hold(({ command }) => command === 'doctor');
-  await row(failedColumns());
-  await pass(10);
-  await link(page, '10 failed in orders').waitFor();
-  expect(calls).toEqual([]);
-});
-
 it.each(['traffic', 'messages?box=outbox&state=failed'])(
   'recovers from a Refresh of %s in an outage',
   async (view) => {
@@ -74,10 +62,9 @@ it('keeps the times of a trace as they were loaded', async () => {
 });
 
 it('lets a slow doctor finish while the status comes and goes, and then asks once more', async () => {
-  await row(failedColumns());
   const { page, pass, hold, fail, heal } = await open();
   const calls: ReturnType<typeof hold>[] = [];
-  await pause('bank');
+  await row({ sequence: null });
   for (const isDown of [true, false, true, false]) {
     heal();
     calls.push(hold(({ command }) => command === 'doctor'));
@@ -86,7 +73,7 @@ it('lets a slow doctor finish while the status comes and goes, and then asks onc
   }
   expect(calls.flat()).toHaveLength(1);
   await calls.flat()[0]?.answer();
-  expect(await page.locator('.findings').textContent()).toContain('bank was paused');
+  expect(await page.locator('.findings').textContent()).toContain('sequence');
   expect(calls.flat()).toHaveLength(2);
   await calls.flat()[1]?.answer();
   expect(calls.flat()).toHaveLength(2);

@@ -12,7 +12,8 @@ import {
 } from '../../../../shared/operations/wording/traffic.ts';
 import type { Request } from '../../../target.ts';
 import { type Answer, useAsk } from '../api.ts';
-import { moment, stepsOf } from '../chart/axes.ts';
+import { stepsOf } from '../chart/axes.ts';
+import { withLocalTimes } from '../local-time.ts';
 import { laneIn, type Params } from '../route.ts';
 
 /** Maintain usually records once a minute. */
@@ -103,6 +104,5 @@ export function useForecasts(scope: Params | null, isDown = false): Forecast[] {
 
 /** What the answer leaves out, with local times as in the charts. */
 export function notesOf(answer: TrafficResponse): string {
-  const inUtc = trafficNotes(answer).join(' ');
-  return inUtc.replace(/\d{4}-[\d-]+T[\d:]+Z/g, (at) => moment(Date.parse(at)));
+  return withLocalTimes(trafficNotes(answer).join(' '));
 }
