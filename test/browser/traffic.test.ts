@@ -32,6 +32,20 @@ it('says why an empty database has nothing to show', async () => {
   }
 });
 
+it('says that the latest traffic is not counted yet, and not that there was none', async () => {
+  const { db, page, open } = await emptyConsole();
+  await writeHistory(db.operations, { days: 0.1, lanes: [] });
+  await db.insert('inbox', { state: 2, processed_at_utc: secondsFromNow(0) });
+  await open('traffic?period=1h');
+  expect(await page.locator('.card.empty').textContent()).toBe(
+    'No traffic has been counted in this period so far.',
+  );
+  await see(page, /The time after \d+ \w+, \d\d:\d\d is not counted yet\./);
+  const [since, until] = [120, 60].map((minutes) => new Date(Date.now() - minutes * 60_000).toISOString());
+  await open(`traffic?since=${since}&until=${until}`);
+  await see(page, 'No traffic was recorded in this period.');
+});
+
 it('says so if the table of traffic is missing', async () => {
   const { db, page, open } = await emptyConsole();
   await db.sql({ postgres: 'DROP TABLE relaybox_traffic', sqlserver: '' });

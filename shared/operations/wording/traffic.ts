@@ -101,14 +101,25 @@ export function trafficNotes(answer: TrafficResponse): string[] {
   return [...historyNotes(answer), ...(answer.more ? [stopped] : [])];
 }
 
-function historyNotes({ recorded, since, until, now, warnings }: TrafficResponse): string[] {
+/** How much of the period's end maintain has yet to count. */
+export function uncountedMs({ recorded, until, now }: TrafficResponse): number {
+  return recorded
+    ? Math.max(0, Math.min(Date.parse(until), Date.parse(now)) - Date.parse(recorded.until))
+    : 0;
+}
+
+function historyNotes(answer: TrafficResponse): string[] {
+  const { recorded, since, now, warnings, lanes } = answer;
   if (since >= now) return [];
   if (recorded === null)
     return warnings ? [] : ['Nothing is recorded yet. The maintain function records traffic in each cycle.'];
-  const lagMs = Math.min(Date.parse(until), Date.parse(now)) - Date.parse(recorded.until);
+  const lagMs = uncountedMs(answer);
+  // An empty answer would deny the messages that have just passed.
+  const mayMislead = lanes.length === 0 && lagMs > 0 && lagMs <= LAG_MS;
   return [
     recorded.since > since && `Nothing is recorded before ${minuteOf(recorded.since)}.`,
     lagMs > LAG_MS && `Maintain has counted only until ${minuteOf(recorded.until)}.`,
+    mayMislead && `The time after ${minuteOf(recorded.until)} is not counted yet.`,
     ...recorded.gaps.map((cause) => gapNotes[cause]),
   ].filter((note) => note !== false);
 }

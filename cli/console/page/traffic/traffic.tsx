@@ -1,5 +1,6 @@
 import type { TrafficResponse, Unseen } from '../../../../shared/operations/responses/index.ts';
 import { oneLine, unseenNote } from '../../../../shared/operations/wording/format.ts';
+import { uncountedMs } from '../../../../shared/operations/wording/traffic.ts';
 import { moment } from '../chart/axes.ts';
 import { nameOf } from '../lane-state.tsx';
 import { Alert, Badge, capital, Heading, Loaded, Tabs, useFirst } from '../parts.tsx';
@@ -78,7 +79,11 @@ function Body({ history, scope, params }: { history: History; scope: Scope; para
           <Backlog {...trend} />
         </div>
       ) : (
-        <p class="card empty">No traffic was recorded in this period.</p>
+        <p class="card empty">
+          {uncountedMs(current) > 0
+            ? 'No traffic has been counted in this period so far.'
+            : 'No traffic was recorded in this period.'}
+        </p>
       )}
       <Releases {...current} />
       <Notes {...current} />
