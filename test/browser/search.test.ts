@@ -2,13 +2,19 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, beforeEach, expect, it } from 'vitest';
 import { startConsoleProcess } from '../support/console.ts';
 import { engine } from '../support/engine/engine.ts';
+import { failedColumns } from '../support/engine/operations.ts';
 import { daysAgo } from '../support/engine/values.ts';
-import { button, enter, link, lookUp, see, watchedBrowser } from './browser.ts';
+import { addJobBehindAnother, addKeyedJob } from '../support/engine/waiting-jobs.ts';
+import { button, enter, inspectEveryLook, link, lookUp, see, watchedBrowser } from './browser.ts';
+import { stillPage } from './still-page.ts';
 
 const db = await engine.createDatabase();
 const running = await startConsoleProcess(['--url', db.url]);
 const browser = await watchedBrowser();
-beforeEach(() => db.clear());
+beforeEach(async () => {
+  await db.clear();
+  await db.insert('inboxLanes', { message_type: 'remind', last_claim_at_utc: daysAgo(0) });
+});
 afterAll(async () => {
   await running.stop();
   await db.drop();
@@ -109,4 +115,113 @@ it('the live list asks nothing while it is stopped', async () => {
   expect(commands).toEqual([]);
   await button(page, 'Start updating').click();
   await see(page, 'just.added');
+});
+
+const isSearch = ({ command }: { command: string }) => command === 'find';
+
+/** An order that has failed, and a reminder that has the order's number as its job key. */
+async function failedOrder(number: string): Promise<void> {
+  await db.insert(
+    'outbox',
+    failedColumns({ message_type: 'order.paid', payload: JSON.stringify({ number }) }),
+  );
+  await addKeyedJob(db, number);
+}
+
+it("shows the failed order whose UUID is also a reminder's job key", async () => {
+  const number = randomUUID();
+  await failedOrder(number);
+  const { page, settle, hold, heal } = await stillPage(browser, running.url.href);
+  const searches = hold(isSearch);
+  await lookUp(page, number);
+  await see(page, `Trace of ${number}`);
+  await settle();
+  expect(await page.textContent('main')).not.toContain('Nothing is held up');
+  heal();
+  await searches[0]?.answer();
+  expect(await page.locator('.mixed tbody tr').allTextContents()).toEqual([
+    expect.stringMatching(/^order\.paid.*Failed.*the queue refused it/),
+  ]);
+  expect(await page.locator('.heading .muted').first().textContent()).toMatch(
+    /^1 message\. The text is also in 1 other message/,
+  );
+  await inspectEveryLook(page);
+});
+
+it('shows that order in the trace of any other text too', async () => {
+  await failedOrder('order-4711');
+  const { page } = await stillPage(browser, `${running.url}#trace?id=order-4711`);
+  expect(await page.locator('.mixed').textContent()).toContain('the queue refused it');
+  expect(await page.textContent('main')).not.toContain('Nothing is held up');
+});
+
+it('says that nothing is held up once the search has found no other message', async () => {
+  await addKeyedJob(db, 'order-4711');
+  const { page } = await stillPage(browser, `${running.url}#trace?id=order-4711`);
+  expect(await page.textContent('main')).toContain('1 message. Nothing is held up.');
+});
+
+it("only offers to search for a message's own id", async () => {
+  const id = randomUUID();
+  await db.insert('inbox', { external_message_id: id, state: 2, processed_at_utc: daysAgo(0) });
+  await db.insert('outbox', failedColumns({ payload: JSON.stringify({ id }) }));
+  const { page, commands } = await watching(id);
+  await lookUp(page, id);
+  await see(page, 'Nothing is held up');
+  expect(commands).toEqual(['trace']);
+  await link(page, 'Search for this text').click();
+  await see(page, 'the queue refused it');
+});
+
+it('goes on with a search by itself after an outage', async () => {
+  await db.insert('inbox', { payload: '"jane"' });
+  const { page, pass, settle, fail, heal } = await stillPage(browser, running.url.href);
+  fail(isSearch);
+  await lookUp(page, 'jane');
+  await see(page, 'The database is away.');
+  await settle();
+  await pass(10);
+  heal();
+  await pass(10);
+  expect(await page.locator('main h2').allTextContents()).toEqual(['1 message']);
+  expect(await page.getByRole('alert').count()).toBe(0);
+});
+
+it.each(['search', 'trace'])(
+  'says that a reload has ended a %s, and has stored its text nowhere',
+  async (view) => {
+    const { page, settle } = await stillPage(browser, running.url.href);
+    await lookUp(page, 'jane');
+    await link(page, 'Trace this text').waitFor();
+    if (view === 'trace') await link(page, 'Trace this text').click();
+    await settle();
+    const stored = await page.evaluate(
+      'JSON.stringify([localStorage, sessionStorage, history.state, location])',
+    );
+    expect(stored).not.toContain('jane');
+    await page.reload();
+    await page.getByRole('main').waitFor();
+    await settle();
+    expect(await page.getByRole('alert').allTextContents()).toEqual([
+      expect.stringContaining('Your search has ended'),
+    ]);
+  },
+);
+
+it("shows a job's key in the matches, and its due time behind the key's earlier job", async () => {
+  await addJobBehindAnother(db, 'cart-7', 'is Failed');
+  const { page, settle } = await stillPage(browser, running.url.href);
+  const job = /Parked.*cart-7.*Scheduled, behind an earlier job of its key · due in 24 h/;
+  await lookUp(page, 'cart-7');
+  await see(page, '2 messages');
+  expect(await page.locator('[data-label="Key"]').allTextContents()).toEqual(['cart-7', 'cart-7']);
+  expect(await page.locator('tbody tr', { hasText: 'Parked' }).textContent()).toMatch(job);
+  await inspectEveryLook(page);
+  await page.goto(`${running.url}#messages?box=inbox&state=scheduled`);
+  await settle();
+  expect(await page.locator('tbody tr').allTextContents()).toEqual([expect.stringMatching(job)]);
+  await page.locator('.pick a').click();
+  await see(page, 'Why it waits');
+  await link(page, 'Follow this message').click();
+  await see(page, 'Scheduled, behind an earlier job of its key · due in 24 h');
 });

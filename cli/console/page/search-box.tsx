@@ -1,4 +1,4 @@
-import { submitted } from './parts.tsx';
+import { Alert, submitted } from './parts.tsx';
 import { href, type Params } from './route.ts';
 
 const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
@@ -9,6 +9,14 @@ const texts = new Map<string, string>();
 /** The text that the address stands for. A reload forgets it. */
 export function searchedText({ search = '' }: Params): string | undefined {
   return texts.get(search);
+}
+
+/** Tells of a search whose text is gone. */
+export function EndedSearch({ params }: { params: Params }) {
+  if (params.search === undefined || searchedText(params) !== undefined) return null;
+  return (
+    <Alert text="Your search has ended. Its text may name a person, so it is not kept through a reload, or for another tab. Enter it again in the search box." />
+  );
 }
 
 /** Traces only a UUID, because a traced text reaches the database. */

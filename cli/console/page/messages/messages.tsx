@@ -2,7 +2,7 @@ import { type ListState, timedStates } from '../../../../shared/operations/respo
 import { Filters } from '../filters.tsx';
 import { capital, Heading, Pattern, Tabs } from '../parts.tsx';
 import { href, laneIn, type Params } from '../route.ts';
-import { searchedText } from '../search-box.tsx';
+import { EndedSearch, searchedText } from '../search-box.tsx';
 import { ByState, scope } from './by-state.tsx';
 import { Latest } from './latest.tsx';
 import { Search } from './search.tsx';
@@ -31,6 +31,7 @@ export function Messages({ params }: { params: Params }) {
   return (
     <>
       <Heading title="Messages" note={note} />
+      <EndedSearch params={params} />
       <div class="heading">
         <States params={chosen} />
         {!isLive && <Orders params={chosen} />}

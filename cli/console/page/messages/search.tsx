@@ -4,29 +4,24 @@ import { Filters } from '../filters.tsx';
 import { Alert, Card, Heading, Time } from '../parts.tsx';
 import { href, laneIn, type Params } from '../route.ts';
 import { MixedRows } from './rows.tsx';
-import { useSearch } from './use-search.ts';
+import { type SearchState, useSearch } from './use-search.ts';
 
 const DAY_MS = 86_400_000;
 
-export function Search({ text, params }: { text: string; params: Params }) {
+/** Searches for a text within the lane and the period of the address. */
+export function useSearchFor(text: string, params: Params): SearchState {
   const { search, since, until } = params;
-  const request = { command: 'find', containing: text, ...laneIn(params), since, until } as const;
-  const { messages, page, running, error, stop, goOn } = useSearch(request, search);
-  const complete = page?.next === null;
-  const title = running
-    ? `Searching… ${amount(messages.length)} so far`
-    : plural({ count: messages.length, more: !complete }, 'message');
+  return useSearch({ command: 'find', containing: text, ...laneIn(params), since, until }, search);
+}
+
+export function Search({ text, params }: { text: string; params: Params }) {
+  const search = useSearchFor(text, params);
   // A trace knows only whole ids. Each match has its own link to its trace.
   const mayBeId =
-    messages.length === 0 ||
-    messages.some(({ id, correlationId, externalMessageId }) =>
+    search.messages.length === 0 ||
+    search.messages.some(({ id, correlationId, externalMessageId }) =>
       [id, correlationId, externalMessageId].includes(text),
     );
-  const toggle = (
-    <button type="button" onClick={running ? stop : goOn}>
-      {running ? 'Stop' : 'Search further'}
-    </button>
-  );
   return (
     <>
       <Heading
@@ -38,28 +33,52 @@ export function Search({ text, params }: { text: string; params: Params }) {
         </a>
       </Heading>
       <Filters view="messages" params={params} offer="period" />
-      <Alert text={error} />
-      {page?.warnings?.map((warning) => (
-        <p class="muted">{warning}</p>
-      ))}
-      {(page || !error) && (
-        <Card title={title} actions={complete ? <LongerPeriod {...page} params={params} /> : toggle}>
-          <Reach page={page} running={running} />
-          {messages.length > 0 && <MixedRows messages={messages} />}
-          {messages.length === 0 && complete && (
-            <p class="empty">No message of this period contains the text.</p>
-          )}
-        </Card>
-      )}
+      <Matches search={search} noun="message" view="messages" params={params} />
       {mayBeId && (
         <div class="heading">
           <p class="muted">
             Is it a message id or a correlation id? A trace sends the text to the database, which may log it.
           </p>
-          <a class="button" href={href('trace', { search })}>
+          <a class="button" href={href('trace', { search: params.search })}>
             Trace this text
           </a>
         </div>
+      )}
+    </>
+  );
+}
+
+interface Place {
+  /** The view that shows the search. */
+  readonly view: 'messages' | 'trace';
+  readonly params: Params;
+}
+
+export function Matches({ search, noun, ...place }: Place & { search: SearchState; noun: string }) {
+  const { messages, page, running, error, stop, goOn } = search;
+  const complete = page?.next === null;
+  const title = running
+    ? `Searching… ${amount(messages.length)} so far`
+    : plural({ count: messages.length, more: !complete }, noun);
+  const toggle = (
+    <button type="button" onClick={running ? stop : goOn}>
+      {running ? 'Stop' : 'Search further'}
+    </button>
+  );
+  return (
+    <>
+      <Alert text={error} />
+      {page?.warnings?.map((warning) => (
+        <p class="muted">{warning}</p>
+      ))}
+      {(page || !error) && (
+        <Card title={title} actions={complete ? <LongerPeriod {...page} {...place} /> : toggle}>
+          <Reach page={page} running={running} />
+          {messages.length > 0 && <MixedRows messages={messages} />}
+          {messages.length === 0 && complete && (
+            <p class="empty">No {noun} of this period contains the text.</p>
+          )}
+        </Card>
       )}
     </>
   );
@@ -81,13 +100,13 @@ function Reach({ page, running }: { page: FindResponse | undefined; running: boo
   );
 }
 
-function LongerPeriod({ searchedTo, params }: FindResponse & { params: Params }) {
+function LongerPeriod({ searchedTo, view, params }: FindResponse & Place) {
   const sinceMs = (days: number): number => Date.now() - days * DAY_MS;
   const days = [7, 30].find((each) => sinceMs(each - 1) < Date.parse(searchedTo ?? ''));
   if (days === undefined) return null;
   const since = new Date(sinceMs(days)).toISOString();
   return (
-    <a class="button" href={href('messages', { ...params, since, until: '' })}>
+    <a class="button" href={href(view, { ...params, since, until: '' })}>
       Search the last {days} days
     </a>
   );

@@ -4,7 +4,7 @@ import type { FoundMessage } from '../../../../shared/operations/responses/index
 import { newestFirst } from '../../../../shared/operations/wording/found.ts';
 import type { Request } from '../../../target.ts';
 import { useAging } from '../age.tsx';
-import { ask, useApp } from '../api.ts';
+import { ask, RETRY_MS, Unavailable, useApp } from '../api.ts';
 
 /** A search stops after this many new matches, until the operator asks for more. */
 const BATCH = 50;
@@ -22,7 +22,14 @@ export interface Progress {
   readonly page?: Responses['find'];
   /** The search runs until it has this many messages. */
   readonly wanted: number;
-  readonly error?: string | undefined;
+  readonly error?: Error | undefined;
+}
+
+export interface SearchState extends Pick<Progress, 'messages' | 'page'> {
+  readonly error: string | undefined;
+  readonly running: boolean;
+  stop(): void;
+  goOn(): void;
 }
 
 /** The last search, so that Back from one of its messages does not start it again. */
@@ -39,8 +46,11 @@ function progressFor(key: string, since: string | undefined, last: Progress | un
   return { ...fresh, from, askedAt, messages, wanted: messages.length + BATCH };
 }
 
-/** Sends one bounded request after another, for as long as the view is open. */
-export function useSearch(request: Request<'find'> & Pick<Progress, 'since'>, id: string | undefined) {
+/** Sends one bounded request after another, for as long as the view is open. It goes on after an outage. */
+export function useSearch(
+  request: Request<'find'> & Pick<Progress, 'since'>,
+  id: string | undefined,
+): SearchState {
   const { since, ...rest } = request;
   const key = JSON.stringify([rest, id, useApp().version]);
   const [last, setLast] = useState(kept);
@@ -52,24 +62,33 @@ export function useSearch(request: Request<'find'> & Pick<Progress, 'since'>, id
     kept = { ...progress, ...change };
     setLast(kept);
   };
+  const isAway = error instanceof Unavailable;
   useEffect(() => {
-    if (!running) return;
     let current = true;
-    ask({
-      ...request,
-      until: from ?? request.until,
-      limit: wanted - messages.length,
-      after: page?.next,
-    }).then(
-      (next) => current && update({ page: next, messages: newestFirst([...messages, ...next.messages]) }),
-      (failure: Error) => current && update({ error: failure.message }),
-    );
+    let loading = false;
+    const load = async (isRetry: boolean): Promise<void> => {
+      if (loading || (isRetry && document.hidden)) return;
+      loading = true;
+      const bounds = { until: from ?? request.until, limit: wanted - messages.length, after: page?.next };
+      try {
+        const next = await ask({ ...request, ...bounds }, isRetry);
+        const all = newestFirst([...messages, ...next.messages]);
+        if (current) update({ page: next, messages: all, error: undefined });
+      } catch (failure) {
+        if (current) update({ error: failure as Error });
+      }
+      loading = false;
+    };
+    if (running) void load(false);
+    const retryTimer = isAway ? setInterval(() => load(true), RETRY_MS) : undefined;
     return () => {
       current = false;
+      clearInterval(retryTimer);
     };
-  }, [key, since, page, running]);
+  }, [key, since, page, running, isAway]);
   return {
     ...progress,
+    error: error?.message,
     running,
     stop: () => update({ wanted: 0 }),
     goOn: () => update({ wanted: messages.length + BATCH, error: undefined }),
