@@ -59,7 +59,7 @@ it("Enter in the traffic's period keeps the focus and the untouched start", asyn
   expect(await hasFocus(field(page, 'From'))).toBe(true);
 });
 
-it.each(['Message type', 'Reason contains', 'Partition key'])(
+it.each(['Message type', 'Reason contains', 'Partition or job key', 'Correlation id'])(
   'Enter in "%s" keeps the focus, also from a later page, and Back resets the field',
   async (name) => {
     const { page, settle } = await open('messages?box=outbox&state=failed');

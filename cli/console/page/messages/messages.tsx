@@ -36,8 +36,9 @@ export function Messages({ params }: { params: Params }) {
         <States params={chosen} />
         {!isLive && <Orders params={chosen} />}
       </div>
-      <Filters view="messages" params={chosen} offer={isLive ? 'lane' : 'all'} />
-      {isLive ? <Latest params={chosen} /> : <ByState params={chosen} />}
+      <Filters view="messages" params={chosen} offer={isLive ? 'lane' : 'all'}>
+        {isLive ? <Latest params={chosen} /> : <ByState params={chosen} />}
+      </Filters>
     </>
   );
 }
