@@ -39,7 +39,7 @@ it('is it flowing as much as yesterday, and will the backlog clear?', async () =
     .waitFor();
   await see(page, '6,200 to go, 55 fewer a minute. Clear in about 2 h.');
   await inspect(page, 'overview');
-  await page.setViewportSize({ width: 1280, height: 806 });
+  await page.setViewportSize({ width: 1280, height: 741 });
   await inspect(page, 'glance', false);
   await page.unrouteAll({ behavior: 'wait' });
   expect((await db.count('inbox')) + (await db.count('outbox'))).toBeGreaterThan(1_000_000);
