@@ -72,7 +72,8 @@ it('says when the database goes away, keeps what you typed, and recovers', async
   network.heal();
   await button(page, 'Pause').click();
   await see(page, /was paused by .*: INC-12/);
-  expect(await page.getByRole('alert').count()).toBe(0);
+  // The slower checks answer after the finding.
+  await page.locator('body:not(:has([role="alert"]))').waitFor();
   await button(page, 'Resume').click();
   await button(page.getByRole('dialog'), 'Resume').click();
   await see(page, 'Resumed orders.');
