@@ -1,10 +1,10 @@
 import type { Action, Finding, LaneStatus } from '../../../shared/operations/responses/index.ts';
 import { oneLine } from '../../../shared/operations/wording/format.ts';
 import { isAboutRetries, mostUrgentFirst } from '../../../shared/operations/wording/urgency.ts';
-import { pauseOf, ResumeDialog } from './dialogs.tsx';
 import { nameOf } from './lane-state.tsx';
 import { withLocalTimes } from './local-time.ts';
 import { Act, Badge, Card, Pattern, useFirst } from './parts.tsx';
+import { pauseOf, ResumeDialog } from './pause-dialogs.tsx';
 import { href } from './route.ts';
 
 /** The overview's list of what is wrong. */
