@@ -8,6 +8,7 @@ export const tables = {
   producing: 'Transactions a second',
   moves: 'Milliseconds',
   status: 'Milliseconds',
+  discard: 'Milliseconds for 1,000 messages',
   costs: 'Measured',
   synth: 'Seconds of CPU time',
 } as const;
