@@ -111,11 +111,10 @@ export function outboxStore(engine: OutboxEngine, exclusive: Exclusive = new Exc
 
   return {
     ...breaker,
+    ...leasesOf(lanes),
     survey: lanes.survey,
-    release: lanes.release,
     recordCycle: lanes.recordCycle,
     applyKeyPolicy: settles.applyKeyPolicy,
-    lease: (request) => takeLease(lanes, request),
     read,
     settle: (lease, settlement, options) =>
       exclusive.run(lease.token, () => settle(settles, lease, settlement, options)),
@@ -127,6 +126,11 @@ export function outboxStore(engine: OutboxEngine, exclusive: Exclusive = new Exc
       return rows.map(({ id }) => ({ id, added: added.delete(id.toLowerCase()) }));
     },
   };
+}
+
+/** All that operators need of the store. Without the rest, the bundle of maintain has no reads and settles. */
+export function leasesOf(lanes: OutboxLanes): Pick<FullOutboxStore, 'lease' | 'release'> {
+  return { lease: (request) => takeLease(lanes, request), release: lanes.release };
 }
 
 async function takeLease(lanes: OutboxLanes, request: LeaseRequest): Promise<LaneLease | undefined> {
