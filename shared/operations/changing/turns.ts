@@ -5,6 +5,9 @@
  * outlast its statement. So the selection is cut into slices, and the front of each slice is noted. A read then merges
  * only the slices that can reach its front, and this process keeps the result for many pages. A request that reaches
  * another process begins again, from its cursor.
+ *
+ * Going backwards, the pages never reach a message that is added meanwhile, such as the next job of a series. A further
+ * *round* can take those. It goes back only to where the previous round began.
  */
 import { randomUUID } from 'node:crypto';
 import { Deadline } from '../../core/deadline.ts';
@@ -19,12 +22,23 @@ const READ_AHEAD = 100_000;
 const MAX_KEPT = 3;
 /** After this long, a request that is still cutting slices returns an empty page. */
 const SURVEY_MS = 15_000;
-const CURSOR = /^(?:(-?\d{1,19})\.([\da-f-]{36})\.)?[\da-f-]{36}$/;
+/** The parts of a `Position`, and a random one. */
+const CURSOR = /^(-?\d{1,19})?\.([\da-f-]{36})?\.(-?\d{1,19})?\.(-?\d{1,19})?\.[\da-f-]{36}$/;
 
 interface Slice {
   readonly query: ListQuery;
   /** No message of the slice comes before this one. */
   readonly front: Turn;
+}
+
+/** What a cursor stands for. */
+interface Position {
+  /** The last message that a page of this round has had. */
+  readonly last?: Turn | undefined;
+  /** The sequence with which this round began. */
+  readonly top?: bigint | undefined;
+  /** The sequence with which the previous round began. */
+  readonly floor?: bigint | undefined;
 }
 
 /** By the cursor of the next page. */
@@ -34,33 +48,53 @@ export interface TurnRequest {
   /** The selection, in the order of its index. */
   readonly query: ListQuery;
   readonly backwards: boolean;
+  /** Adds rounds until one needs only a single page. */
+  readonly catchesUp: boolean;
   readonly after: string | undefined;
   readonly limit: number;
 }
 
-/** The ids may be stale, so check them again. The last page is never full, so the caller can add to it. */
-export async function pageInTurn(
-  store: Operations,
-  request: TurnRequest,
-): Promise<{ readonly ids: readonly string[]; readonly next: string | null }> {
+export interface TurnPage {
+  /** They may be stale, so check them again. The last page is never full, so the caller can add to it. */
+  readonly ids: readonly string[];
+  readonly next: string | null;
+  /** The next page begins another round. */
+  readonly endsRound?: true;
+}
+
+export async function pageInTurn(store: Operations, request: TurnRequest): Promise<TurnPage> {
   const { after = '', limit } = request;
   const pager = kept.get(after) ?? new Pager(request);
   kept.delete(after);
   const isReady = await pager.survey(store);
+  const isFirst = pager.position.last === undefined;
   const page = isReady ? await pager.take(store, limit) : [];
   const ids = page.map(({ id }) => id);
-  if (isReady && page.length < limit) return { ids, next: null };
-  const last = pager.last ? `${pager.last.sequence}.${pager.last.id}.` : '';
-  // The random part tells two commands apart that have reached the same message.
-  const next = `${last}${randomUUID()}`;
+  if (isReady && page.length < limit) {
+    if (isFirst || !request.catchesUp) return { ids, next: null };
+    return { ids, next: cursorAt({ floor: pager.position.top }), endsRound: true };
+  }
+  const next = cursorAt(pager.position);
   kept.set(next, pager);
   for (const cursor of [...kept.keys()].slice(0, -MAX_KEPT)) kept.delete(cursor);
   return { ids, next };
 }
 
+/** The random part tells two commands apart that have reached the same message. */
+function cursorAt({ last, top, floor }: Position): string {
+  return [last?.sequence, last?.id, top, floor, randomUUID()].join('.');
+}
+
+function positionOf(cursor: string): Position {
+  const parts = CURSOR.exec(cursor);
+  demand(parts, 'The cursor must come from an earlier page of the same list.');
+  const [, sequence, id, ...bounds] = parts;
+  const [top, floor] = bounds.map((bound) => (bound === undefined ? undefined : BigInt(bound)));
+  return { last: sequence && id ? { sequence: BigInt(sequence), id } : undefined, top, floor };
+}
+
 class Pager {
-  /** The last message that a page has had. */
-  last: Turn | undefined;
+  position: Position;
   readonly #backwards: boolean;
   /** The part of the selection that has not been cut into slices yet. */
   #uncut: ListQuery | undefined;
@@ -69,10 +103,7 @@ class Pager {
   #ahead: Turn[] = [];
 
   constructor({ query, backwards, after }: TurnRequest) {
-    const parts = after === undefined ? [] : CURSOR.exec(after);
-    demand(parts, 'The cursor must come from an earlier page of the same list.');
-    const [, sequence, id] = parts;
-    this.last = sequence && id ? { sequence: BigInt(sequence), id } : undefined;
+    this.position = after === undefined ? {} : positionOf(after);
     this.#backwards = backwards;
     this.#uncut = query;
   }
@@ -82,7 +113,7 @@ class Pager {
     const deadline = Deadline.in(Math.min(SURVEY_MS, closingTime().remainingMs() / 2));
     while (this.#uncut) {
       const query = await sliceOf(store, this.#uncut);
-      const [front] = await this.#sorted(store, query, this.last, 1);
+      const [front] = await this.#sorted(store, query, this.position.last, 1);
       if (front) this.#slices.push({ query, front });
       this.#uncut = query.through && { ...query, after: query.through };
       if (this.#uncut && deadline.remainingMs() <= 0) return false;
@@ -93,12 +124,13 @@ class Pager {
   async take(store: Operations, count: number): Promise<Turn[]> {
     if (this.#ahead.length < count && this.#slices.length > 0) await this.#readAhead(store);
     const page = this.#ahead.splice(0, count);
-    this.last = page.at(-1) ?? this.last;
+    const { last, top, floor } = this.position;
+    this.position = { last: page.at(-1) ?? last, top: top ?? page[0]?.sequence, floor };
     return page;
   }
 
   async #readAhead(store: Operations): Promise<void> {
-    const after = this.#ahead.at(-1) ?? this.last;
+    const after = this.#ahead.at(-1) ?? this.position.last;
     const finished = new Set<Slice>();
     let merged: Turn[] = [];
     for (const slice of this.#slices.sort((a, b) => this.#compare(a.front, b.front))) {
@@ -115,7 +147,9 @@ class Pager {
 
   async #sorted(store: Operations, slice: ListQuery, from: Turn | undefined, limit: number): Promise<Turn[]> {
     const rows = await store.sequences({ ...slice, backwards: this.#backwards, from, limit });
-    return rows.map((row) => ({ sequence: BigInt(row.text('sequence')), id: row.text('id') }));
+    const turns = rows.map((row) => ({ sequence: BigInt(row.text('sequence')), id: row.text('id') }));
+    const { floor } = this.position;
+    return floor === undefined ? turns : turns.filter(({ sequence }) => sequence > floor);
   }
 
   #compare(a: Turn, b: Turn): number {

@@ -5,6 +5,7 @@ import { State } from '../../../../shared/message/message.ts';
 import { operate } from '../../../../shared/operations/operate.ts';
 import type { Operations } from '../../../../shared/operations/port/port.ts';
 import { pagesOf } from '../../../../shared/operations/requests/pages.ts';
+import { groupId, patternOf } from '../../../../shared/operations/wording/reasons.ts';
 import { stopClock } from '../../../support/clock.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { failedColumns } from '../../../support/engine/operations.ts';
@@ -48,6 +49,15 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
       expect(answers[0].changed).toHaveLength(ms > 0 ? 0 : 9);
     },
   );
+
+  it('a rare group among skipped messages takes one request, and not one for each page', async () => {
+    const backlog = keyedBacklog(db, box, seeded(1));
+    const [first] = await backlog.addSkipped(5, 12);
+    await db.update(box, { last_error: 'rare' }, { id: first.id });
+    const group = groupId(patternOf('rare'));
+    const answers = await inSlices().pages({ ...discard, ...backlog.lane, group });
+    expect(answers).toMatchObject([{ changed: [{ id: first.id }] }]);
+  });
 
   it('a process that has not seen the cursor goes on where the other has stopped', async () => {
     const backlog = keyedBacklog(db, box, seeded(1));
