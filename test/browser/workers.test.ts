@@ -52,7 +52,9 @@ describe.each([
     await button(page, 'Discard 1,200 messages').click();
     await see(page, 'The operation stopped early');
     const discarded = await db.count(box, { state: State.Discarded });
-    expect(await page.getByRole('status').textContent()).toContain(`Discarded ${discarded} messages.`);
+    expect(await page.getByRole('status').textContent()).toContain(
+      `Discarded ${discarded.toLocaleString('en')} messages.`,
+    );
     expect([backlog.ran, await db.count(box, { state: State.Pending })]).toEqual([[], 1200 - discarded]);
     expect(lambda.wakes()).toBeGreaterThan(0);
   });

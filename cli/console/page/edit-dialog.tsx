@@ -43,7 +43,11 @@ export function EditDialog({ message }: { message: ShownMessage }) {
       },
     );
     if (changed.length > 0)
-      return summary('requeue', { changed, refused, remaining: 0, lanes: [message.lane] }, about);
+      return summary(
+        'requeue',
+        { changed, refused, remaining: 0, stoppages: dry.data?.stoppages ?? [] },
+        about,
+      );
     const repaired = unanswered.size > 0 ? await repairOf(message) : undefined;
     if (repaired?.payload === undefined || !unanswered.has(repaired.payload))
       return offer(new Error(refused[0]?.reason));

@@ -1,9 +1,7 @@
 /** What a change has done, in words. */
-import type { Changed, LaneName, LaneStatus, Refused } from '../../../shared/operations/responses/index.ts';
-import { amount, laneInWords, plural } from '../../../shared/operations/wording/format.ts';
-import { isRetired, missingWorker } from '../../../shared/operations/wording/lane-state.ts';
+import type { Changed, Refused } from '../../../shared/operations/responses/index.ts';
+import { amount, plural } from '../../../shared/operations/wording/format.ts';
 import type { About } from '../server.ts';
-import { ask } from './api.ts';
 import { withoutFlag } from './refusal.ts';
 
 export const DONE = { requeue: 'Requeued', discard: 'Discarded' } as const;
@@ -21,16 +19,16 @@ interface Outcome {
   readonly changed: readonly Changed[];
   readonly refused: readonly Refused[];
   readonly remaining: number;
-  readonly lanes: readonly LaneName[];
+  readonly stoppages: Iterable<string>;
 }
 
 /** @param unanswered the ids of the changes that got no answer, and may have been applied all the same */
-export async function summary(
+export function summary(
   command: keyof typeof DONE,
-  { changed, refused, remaining, lanes }: Outcome,
+  { changed, refused, remaining, stoppages }: Outcome,
   about: About,
   unanswered: ReadonlySet<string> = new Set(),
-): Promise<string> {
+): string {
   const unchanged = refused.filter(
     ({ id, reason }) => !(unanswered.has(id) && ALREADY_DONE[command].test(reason)),
   );
@@ -43,7 +41,7 @@ export async function summary(
       `For ${amount(checked)} of them, an answer was lost, and a later check found the change made.`,
     remaining > 0 && `The operation stopped early, so the remaining messages are unchanged${exception}.`,
     reasonsOf(unchanged),
-    command === 'requeue' && (await whenTheyRun(changed, lanes, about)),
+    command === 'requeue' && whenTheyRun(changed, about, [...stoppages]),
   ];
   return sentences.filter(Boolean).join(' ');
 }
@@ -61,31 +59,15 @@ export function reasonsOf(refused: readonly Refused[]): string {
   return sentences.join(' ');
 }
 
-/**
- * Names what holds the messages up, such as a pause or a missing worker. Only the maintain function can wake a worker
- * for the others.
- */
-export async function whenTheyRun(
+/** Names what holds the messages up, such as a pause. Only the maintain function can wake a worker for the others. */
+export function whenTheyRun(
   changed: readonly Changed[],
-  lanes: readonly LaneName[],
   { kind }: About,
-): Promise<string> {
+  stoppages: readonly string[] = [],
+): string {
   if (changed.length === 0) return '';
   const causes = new Set(changed.flatMap(({ heldUp }) => heldUp ?? []));
   if (causes.size > 0) return [...causes].join(' ');
-  // The change has been made, so an error here must not hide it.
-  const status = await ask({ command: 'status' }).catch(() => undefined);
-  if (!status) return '';
-  const names = new Set(lanes.map(laneInWords));
-  const stoppages = status.lanes.filter(({ lane }) => names.has(laneInWords(lane))).flatMap(stoppageOf);
   if (stoppages.length > 0) return stoppages.slice(0, MAX_REASONS).join(' ');
   return kind === 'database' ? BY_SWEEP : '';
-}
-
-function stoppageOf(status: LaneStatus): string | readonly [] {
-  const { lane, state } = status;
-  const worker = lane.box === 'outbox' ? 'relay' : 'handler';
-  if (isRetired(status) || missingWorker(status))
-    return `No ${worker} seems to serve ${laneInWords(lane)}, so its messages wait until one does.`;
-  return state === 'ready' ? [] : `The messages wait while ${laneInWords(lane)} is ${state}.`;
 }

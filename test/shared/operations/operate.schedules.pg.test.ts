@@ -100,7 +100,7 @@ describe('a healthy schedule', () => {
   test('is traced with its runs, and without its finished timers', async () => {
     await started();
     await runAfter('1d');
-    expect(await read('trace', 't1')).toContain('2 messages. Nothing is held up.');
+    expect(await read('trace', 't1')).toMatch(/^2 messages\.\n.*use "relaybox find"/s);
   });
 
   test('outlasts a discard and a pause of its type', async () => {
