@@ -1,0 +1,2 @@
+-- An empty step keeps its name, because earlier releases look for it in the record. The routines are in routines/.
+@@ 6,2

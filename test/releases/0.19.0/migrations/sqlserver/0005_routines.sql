@@ -1,0 +1,4 @@
+-- An empty step keeps its name, because earlier releases look for it in the record. The routines are in routines/.
+@@ 2,2
+@@ 64,2
+@@ 90,2
