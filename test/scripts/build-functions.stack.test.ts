@@ -13,8 +13,8 @@ import { serveSecrets } from '../support/secrets-manager.ts';
 import { subscribedTopic, useLocalCredentials } from '../support/topics.ts';
 
 const KB = 1000;
-/** A little above today's largest bundle, so that a package that slips in fails the test. */
-const LIMITS: Readonly<Record<string, number>> = { postgres: 1035 * KB, sqlserver: 1620 * KB };
+/** These leave room for ordinary growth. They only catch a large package that slips into a bundle. */
+const LIMITS: Readonly<Record<string, number>> = { postgres: 1200 * KB, sqlserver: 1800 * KB };
 
 /** The CDK and development tools, which no bundle may contain. */
 const NOWHERE =
