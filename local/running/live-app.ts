@@ -44,7 +44,7 @@ export class LiveApp {
   readonly #requests = new Set<Promise<unknown>>();
   #running: { readonly system: LocalSystem; readonly start: Start } | undefined;
   #deployment = new Cleanup();
-  #lastTurn: Promise<unknown> = Promise.resolve();
+  #lastWork: Promise<unknown> = Promise.resolve();
   #stopped = false;
 
   constructor(options: LiveAppOptions) {
@@ -186,8 +186,8 @@ export class LiveApp {
   }
 
   #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    const turn = this.#lastTurn.then(work);
-    this.#lastTurn = turn.catch(() => undefined);
-    return turn;
+    const done = this.#lastWork.then(work);
+    this.#lastWork = done.catch(() => undefined);
+    return done;
   }
 }

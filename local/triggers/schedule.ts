@@ -21,8 +21,8 @@ export class Schedule {
       const timer = setInterval(tick, clampMs(timing.everyMs));
       this.#cancel = () => clearInterval(timer);
     } else {
-      const job = awsCron(timing.cron, timing.timezone).schedule(tick);
-      this.#cancel = () => job.stop();
+      const ticking = awsCron(timing.cron, timing.timezone).schedule(tick);
+      this.#cancel = () => ticking.stop();
     }
   }
 

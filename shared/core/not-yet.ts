@@ -17,7 +17,7 @@ export function batchNotYetReason(size: number, reason: string): string {
   return `Not yet (in a batch of ${size}): ${reason}`;
 }
 
-/** True if a message's last error was written for a `NotYet`. Its last run then asked to wait, and did not fail. */
+/** True if a message's last error was written for a `NotYet`. Its last attempt then asked to wait, and did not fail. */
 export function isNotYet(reason: string | null): boolean {
   return reason !== null && START.test(reason);
 }

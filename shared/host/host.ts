@@ -4,19 +4,19 @@ import { between, flag, text, whole } from '../core/input.ts';
 import { closeIdleConnections } from '../lambda/runtime/connections.ts';
 import { type Health, healthOf, serveHealth } from './health.ts';
 import { stopOnSignals } from './signals.ts';
-import { type Task, Worker } from './worker.ts';
+import { Worker, type WorkerSpec } from './worker.ts';
 
 /** The options that all hosts share. */
 export interface HostOptions {
   /** How often to look for due messages. Fractions are allowed. @default 2 */
   readonly pollSeconds?: number;
   /**
-   * The limit for each job of a handler, from its start. For the other hosts and for a wrapped handler, it limits a
-   * whole run, as a Lambda timeout does. It may be from 5 seconds to 12 hours. A job's `signal` is aborted 2.5 seconds
-   * before the limit.
+   * The limit for each call of a handler, from its start. For the other hosts and for a wrapped handler, it limits a
+   * whole invocation, as a Lambda timeout does. It may be from 5 seconds to 12 hours. A call's `signal` is aborted 2.5
+   * seconds before the limit.
    *
    * Above 110, a message's lease is renewed every 15 s. A handler at REPEATABLE READ or above that outlasts a renewal
-   * then runs a second time, without using an attempt, and both runs must fit this limit. To prevent that, set
+   * then runs a second time, without using an attempt, and both calls must fit this limit. To prevent that, set
    * `RELAYBOX_MESSAGE_LEASE_SECONDS` at least 10 above this value.
    * @default 60
    */
@@ -63,8 +63,8 @@ export interface Host {
   stop(): Promise<void>;
 }
 
-/** Runs each task in a loop of its own until the host is stopped. */
-export async function startHost(tasks: readonly Task[], options: HostOptions): Promise<Host> {
+/** Runs each worker in a loop of its own until the host is stopped. */
+export async function startHost(specs: readonly WorkerSpec[], options: HostOptions): Promise<Host> {
   const {
     pollSeconds = defaults.pollSeconds,
     timeoutSeconds = 60,
@@ -77,7 +77,7 @@ export async function startHost(tasks: readonly Task[], options: HostOptions): P
   const stopping = new AbortController();
   setMaxListeners(0, stopping.signal);
   const timing = { pollSeconds, timeoutSeconds, drainSeconds };
-  workers.push(...tasks.map((task) => new Worker(task, timing, stopping.signal)));
+  workers.push(...specs.map((spec) => new Worker(spec, timing, stopping.signal)));
   const unlisten = options.stopOnSignals === false ? undefined : stopOnSignals(stop);
 
   const stopped = Promise.all(workers.map(({ ended }) => ended)).then(async () => {

@@ -7,7 +7,7 @@ import { regionOf } from '../publish/client.ts';
 import { emulatorOf } from '../publish/emulator.ts';
 import { sqsClient } from '../publish/sqs.ts';
 import { deleteRecords, receiveRecords } from './records.ts';
-import type { Task } from './worker.ts';
+import type { WorkerSpec } from './worker.ts';
 
 /**
  * Short, because a shutdown waits for the poll. SQS may give a message to a poll that has hung up, and nobody would see
@@ -16,7 +16,11 @@ import type { Task } from './worker.ts';
 const LONG_POLL_SECONDS = 5;
 
 /** Does for ingest what Lambda's SQS trigger does: it receives a batch, invokes, and deletes what was stored. */
-export function queuePoller(ingest: IngestFunction, url: string, endpoint: string | undefined): Task['run'] {
+export function queuePoller(
+  ingest: IngestFunction,
+  url: string,
+  endpoint: string | undefined,
+): WorkerSpec['run'] {
   const client = sqsClient({ endpoint: endpoint ?? emulatorOf(url), region: regionOf(url) });
   const queueArn = once(async () => {
     const response = await client.send(

@@ -45,7 +45,7 @@ import type {
   SettleOptions,
 } from './store/store.ts';
 
-/** One destination during one run of the relay. */
+/** One destination during one invocation of the relay. */
 export interface Lane extends RelayContext {
   readonly destination: string;
   readonly publisher: GuardedPublisher;

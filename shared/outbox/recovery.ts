@@ -1,5 +1,5 @@
 /**
- * What one run of the relay knows about poison in a lane. Poison is a message that makes the broker fail or hang.
+ * What one invocation of the relay knows about poison in a lane. Poison is a message that makes the broker fail or hang.
  *
  * | state        | what the relay has seen                       | what it does                                    |
  * |--------------|-----------------------------------------------|-------------------------------------------------|

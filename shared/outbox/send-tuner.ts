@@ -11,7 +11,7 @@ export function trustMs(leaseMs: number): number {
   return leaseMs - Math.min(2_000, leaseMs / 5);
 }
 
-/** Measures a destination's speed during one run of the relay, and sets the batch size and the calls' time limits. */
+/** Measures a destination's speed during one invocation of the relay, and sets the batch size and the calls' time limits. */
 export class SendTuner {
   /** A broker that stays silent this long counts as down. A call that we cut short sooner does not. */
   readonly silenceMs: number;

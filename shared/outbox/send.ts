@@ -101,7 +101,7 @@ export class Sending {
   /** Takes a batch through all the states. */
   async batch(messages: readonly ClaimedOutboxMessage[]): Promise<BatchOutcome> {
     await this.#sendAll(messages.flatMap((message) => this.#prepare(message)));
-    // A broker that has not answered once in this run is most likely down. Leave it to the probes.
+    // A broker that has not answered once in this invocation is most likely down. Leave it to the probes.
     if (this.#unanswered.size > 0 && this.#options.tuner.answeredAt !== undefined) {
       await this.#check();
       if (this.#isUp()) {

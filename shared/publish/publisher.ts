@@ -44,8 +44,8 @@ export interface Publisher<Entry = unknown> {
 
   /**
    * Throws if the destination can't be used, which makes it unavailable. The relay calls this before its first send of
-   * a run, and with `refresh` before each probe. Don't answer from a cache when `refresh` is set. It is a good place to
-   * connect.
+   * an invocation, and with `refresh` before each probe. Don't answer from a cache when `refresh` is set. It is a good
+   * place to connect.
    */
   verify?(options: { readonly signal: AbortSignal; readonly refresh?: boolean }): Promise<void>;
 }

@@ -102,7 +102,7 @@ class Server extends MemoryInboxStore {
       const ours = keys.some(({ lockToken }) => lockToken === lease?.lockToken);
       return ours && row.messageType === query.messageType && (nextAt ?? 0) <= now();
     });
-    return choose(heads.sort(inTurn(query)), query).map((head) => {
+    return choose(heads.sort(claimOrder(query)), query).map((head) => {
       const lease = keyLeases.get(head.row.partitionKey) as Lease;
       keyLeases.delete(head.row.partitionKey);
       return this.#lease(head, query, lease);
@@ -182,7 +182,7 @@ class Server extends MemoryInboxStore {
     const waited = free
       .filter(({ nextAt }) => nextAt !== null && nextAt <= now() && !(probing && from !== undefined))
       .sort((a, b) => Number(a.nextAt) - Number(b.nextAt));
-    return [...ready.slice(0, limit), ...waited.slice(0, limit)].sort(inTurn(query));
+    return [...ready.slice(0, limit), ...waited.slice(0, limit)].sort(claimOrder(query));
   }
 
   #keyLease(partitionKey: string | null): Lease | undefined {
@@ -269,7 +269,7 @@ function lostLease({ state, lostLeases }: InboxRecord): boolean {
   return state === State.Processing || lostLeases > 0;
 }
 
-function inTurn({ readyFirst }: Pick<ClaimQuery, 'readyFirst'>) {
+function claimOrder({ readyFirst }: Pick<ClaimQuery, 'readyFirst'>) {
   const dueAt = ({ nextAt }: InboxRecord) => (readyFirst ? (nextAt ?? -1) : 0);
   return (a: InboxRecord, b: InboxRecord) => dueAt(a) - dueAt(b) || a.sequence - b.sequence;
 }

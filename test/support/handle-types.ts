@@ -1,8 +1,8 @@
 import { type HandlingReport, handleDue } from '../../shared/inbox/worker/handle-due.ts';
-import type { RunOptions, TypeOptions } from '../../shared/inbox/worker/options.ts';
+import type { InvocationOptions, TypeOptions } from '../../shared/inbox/worker/options.ts';
 
 /** A run's options and a type's in one object, so that a test can override any of them with one spread. */
-export type HandleOptions<Payload, Tx> = RunOptions<Tx> & TypeOptions<Payload, Tx>;
+export type HandleOptions<Payload, Tx> = InvocationOptions<Tx> & TypeOptions<Payload, Tx>;
 
 const OF_A_TYPE =
   `messageType handler batched onFailed remembered batchSize maxRetries retry rate onFailedKey onLeaseLost

@@ -25,7 +25,7 @@ const REST_MS = 30_000;
 
 const secrets = new Map<string, Secret>();
 
-/** One for the whole process, because a burst or a host's next run can open a new pool during an outage. */
+/** One for the whole process, because a burst or a host's next invocation can open a new pool during an outage. */
 export function sharedSecret(arn: string): Secret {
   const secret = secrets.get(arn) ?? new Secret(arn);
   secrets.set(arn, secret);

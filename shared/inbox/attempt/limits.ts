@@ -21,7 +21,7 @@ export interface AttemptLimits {
   readonly drainMs: number;
 }
 
-/** The reason for a shutdown of one run, whose process goes on. */
+/** The reason for a shutdown of one invocation, whose process goes on. */
 export class NotRenewed extends Error {
   override readonly message = 'The lease could not be renewed';
 }

@@ -58,7 +58,7 @@ function outOfTime({ thrown, stoppedInStatement }: Facts, { fullTime, limitMs }:
   if (thrown?.cause === 'service down')
     return { ...thrown, cause: 'service hung', reason: `Timed out after ${seconds} s: ${thrown.reason}` };
   const advice = stoppedInStatement
-    ? "A database statement was still running, perhaps behind a lock. Look for a migration or another long transaction. If there was none, speed up the handler's statements, or raise the function's timeout. If your jobs compute, set parallelism to 1."
+    ? "A database statement was still running, perhaps behind a lock. Look for a migration or another long transaction. If there was none, speed up the handler's statements, or raise the function's timeout. If your handlers compute, set parallelism to 1."
     : "Make the handler faster, or raise the function's timeout. If the handler calls withTransaction, first check whether that call waits for a row that tx has locked.";
   return {
     cause: 'timed out',

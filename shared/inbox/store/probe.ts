@@ -8,9 +8,9 @@ import type { DriverRow } from '../../core/values.ts';
  * The one in between is found by bisection and at random in turn, as in the relay.
  */
 export function probeStart({ failures, lowest, highest }: DriverRow): string | undefined {
-  const turn = Number(failures) % 3;
-  if (turn === 0 || highest == null) return undefined;
-  if (turn === 1) return String(highest);
+  const phase = Number(failures) % 3;
+  if (phase === 0 || highest == null) return undefined;
+  if (phase === 1) return String(highest);
   const step = Number(failures) % 2 === 0 ? Math.ceil(Number(failures) / 6) : randomInt(1, 2 ** 32);
   return bisect(String(lowest), String(highest), step);
 }

@@ -39,9 +39,9 @@ export type KeepLeased = (
 ) => Promise<void>;
 
 /**
- * Handling options for a run that can outlast its leases. If no renewal succeeds for half a lease, the run shuts down and
- * drains for at most a quarter more. So a handler is cancelled before another worker can claim its message. A lease that
- * is gone all the same, after a freeze or a failover, cancels its handler at once.
+ * Handling options for an invocation that can outlast its leases. If no renewal succeeds for half a lease, the
+ * invocation shuts down and drains for at most a quarter more. So a handler is cancelled before another worker can
+ * claim its message. A lease that is gone all the same, after a freeze or a failover, cancels its handler at once.
  */
 export function renewedLeases(
   store: Pick<FullInboxStore, 'renew'>,

@@ -1,5 +1,5 @@
 import type { TypeSurvey } from '../store/store.ts';
-import type { RunOptions, TypeOptions } from './options.ts';
+import type { InvocationOptions, TypeOptions } from './options.ts';
 
 /** Returns a query for the types that have work, if the store supports it. */
 export function surveyQuery(
@@ -9,7 +9,7 @@ export function surveyQuery(
     consumer = '',
     owner,
     onOwners,
-  }: Pick<RunOptions<unknown>, 'store' | 'ownStore' | 'consumer' | 'owner' | 'onOwners'>,
+  }: Pick<InvocationOptions<unknown>, 'store' | 'ownStore' | 'consumer' | 'owner' | 'onOwners'>,
   types: readonly Pick<TypeOptions<unknown, unknown>, 'messageType' | 'onFailedKey' | 'rate'>[],
 ): (() => Promise<readonly TypeSurvey[]>) | undefined {
   // A wrapper around a built-in store may have kept a survey that knows nothing of its own `claim`.

@@ -1,5 +1,5 @@
 /**
- * What a failure does to a run of the migrate function.
+ * What a failure does to an invocation of the migrate function.
  *
  * A rollback calls the previous version of the function again, and the stack takes no further deployment if that fails.
  * The trigger sends no payload that would mark a rollback. But no deployment needs a version twice, so each version that

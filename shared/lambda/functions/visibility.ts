@@ -16,10 +16,10 @@ interface DelayOptions {
   readonly logger: Logger;
 }
 
-/** SQS refuses to hide a message for more than 12 hours from its receipt, which may be a batching window before the run. */
+/** SQS refuses to hide a message for more than 12 hours from its receipt, which may be a batching window before the invocation. */
 const LONGEST_FROM_START_SECONDS = 12 * 3600 - 5 * 60;
-/** Counting at least this much for the run gives nearly every call the same limit. */
-const USUAL_RUN_SECONDS = 15 * 60;
+/** Counting at least this much for the invocation gives nearly every call the same limit. */
+const USUAL_INVOCATION_SECONDS = 15 * 60;
 /** SQS's limit of a call. */
 const ENTRIES = 10;
 const CALLS_AT_ONCE = 4;
@@ -31,7 +31,7 @@ const CALLS_AT_ONCE = 4;
  */
 export async function delayRecords(records: readonly DelayedRecord[], options: DelayOptions): Promise<void> {
   const { endpoint, limitMs, ranMs = 0, logger } = options;
-  const longest = LONGEST_FROM_START_SECONDS - Math.max(USUAL_RUN_SECONDS, Math.ceil(ranMs / 1000));
+  const longest = LONGEST_FROM_START_SECONDS - Math.max(USUAL_INVOCATION_SECONDS, Math.ceil(ranMs / 1000));
   const capped = records.map((each) => ({ ...each, seconds: Math.min(Math.ceil(each.seconds), longest) }));
   const abort = new AbortController();
   const warn = (count: number, reason: string | undefined): void =>

@@ -12,7 +12,7 @@ export interface Trigger {
   readonly sweep: boolean;
   /** How many records were not wakes. They come from a queue that this function must not read. */
   readonly strangers: number;
-  /** The caller polls, so the run does not need to wake the next one. */
+  /** The caller polls, so the invocation does not need to wake the next one. */
   readonly poll?: true;
   /** Set if all records are early wakes: the first time at which one is due. Pass it on, and leave the database alone. */
   readonly dueAt?: number;
@@ -21,11 +21,11 @@ export interface Trigger {
 /** The event that a host passes between sweeps. It counts as a wake. */
 export const POLL = Object.freeze({});
 
-/** What a run knows about the next one. */
+/** What an invocation knows about the next one. */
 export interface WorkReport {
-  /** The run changed at least one message. */
+  /** The invocation changed at least one message. */
   readonly progress: boolean;
-  /** The run ran out of time with work still due. */
+  /** The invocation ran out of time with work still due. */
   readonly workLeft: boolean;
   /** Undefined if nothing is waiting. */
   readonly nextDueSeconds: number | undefined;
@@ -66,8 +66,8 @@ export function acknowledge({ strangers }: Trigger, who: string): Acknowledged {
 }
 
 /**
- * Wakes the next run if it has work to do. A chain of immediate wakes without progress slows down at a limit, so a fault
- * cannot become a busy loop. It must not end there: the one wake stands for the timers of all waiting messages.
+ * Wakes the next invocation if it has work to do. A chain of immediate wakes without progress slows down at a limit, so
+ * a fault cannot become a busy loop. It must not end there: the one wake stands for the timers of all waiting messages.
  */
 export async function wakeNext(
   waker: Waker | undefined,

@@ -24,7 +24,7 @@ export async function changeInbox(
   inbox: InboxChanges,
   rows: readonly Row[],
   waitLimit: WaitLimit,
-  isInTurn: (row: Row) => boolean,
+  isOrdered: (row: Row) => boolean,
   work: (rows: readonly Row[]) => Promise<void>,
 ): Promise<Map<Row, string>> {
   const left = new Map<Row, string>();
@@ -41,7 +41,7 @@ export async function changeInbox(
       if (!inbox.isLockTrouble(error)) throw error;
       if (second) batches.unshift(...free.map((row) => [row]));
       else left.set(first, LOCKED);
-      if (!second && isInTurn(first)) stoppedKeys.add(keyOf(first));
+      if (!second && isOrdered(first)) stoppedKeys.add(keyOf(first));
     }
     if (waitLimit.isOver) break;
   }

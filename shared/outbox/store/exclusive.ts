@@ -1,4 +1,4 @@
-/** Runs tasks of the same name one at a time, within this process. */
+/** Runs calls of the same name one at a time, within this process. */
 export class Exclusive {
   readonly #last = new Map<string, Promise<unknown>>();
 

@@ -1,4 +1,4 @@
-/** A step waits for a table in short turns, because every request queues behind a waiting ALTER TABLE. */
+/** A step waits for a table in short tries, because every request queues behind a waiting ALTER TABLE. */
 import { errorText } from '../../../core/error-text.ts';
 import { DatabaseUnavailable, SchemaError } from '../../../core/errors.ts';
 import { timeLimit } from '../../../core/time-limit.ts';
@@ -14,7 +14,7 @@ export interface Locks {
 }
 
 /** A step or a repair. */
-export interface Task {
+export interface Change {
   readonly name: string;
   readonly work: () => Promise<void>;
   /** A backfill locks only old rows, so no request queues behind its wait. */
@@ -27,31 +27,31 @@ const POLL_MS = 100;
 /** A try waits for two seconds at most, and then has its work to do. */
 const TRY_MS = 3_000;
 
-/** Runs a task, and tries it again for `waitSeconds` while a lock is in its way. */
-export async function retryWhileBlocked(locks: Locks, task: Task, waitSeconds: number): Promise<void> {
+/** Applies a change, and tries it again for `waitSeconds` while a lock is in its way. */
+export async function retryWhileBlocked(locks: Locks, change: Change, waitSeconds: number): Promise<void> {
   const until = performance.now() + timeLimit(waitSeconds * 1000);
   let watchesTables = true;
   for (;;) {
     try {
-      return await task.work();
+      return await change.work();
     } catch (cause) {
       if (cause instanceof DatabaseUnavailable) throw cause;
       if (!locks.waited(cause)) {
         throw new SchemaError(
-          `The migration step "${task.name}" failed: ${errorText(cause)}. Fix the cause, then run the migration again.`,
+          `The migration step "${change.name}" failed: ${errorText(cause)}. Fix the cause, then run the migration again.`,
           { cause },
         );
       }
     }
-    if (performance.now() >= until) throw await blocked(locks, task.name, waitSeconds);
-    const endedEarly = await pause(pauseMs(task), async () => watchesTables && (await areFree(locks)));
+    if (performance.now() >= until) throw await blocked(locks, change.name, waitSeconds);
+    const endedEarly = await pause(pauseMs(change), async () => watchesTables && (await areFree(locks)));
     // If the step has to wait after that, it waits for something else, and requests still queue behind it.
     if (endedEarly) watchesTables = false;
   }
 }
 
 /** A whole pause must not cost a function its last try. */
-function pauseMs({ isBackfill }: Task): number {
+function pauseMs({ isBackfill }: Change): number {
   if (isBackfill) return POLL_MS;
   return Math.min(PAUSE_MS, timeLimit(Number.POSITIVE_INFINITY) - TRY_MS);
 }

@@ -8,7 +8,7 @@ import type { InboxDatabase } from '../driver/database.ts';
 import { besides, reserving, taking, writing } from '../hints.ts';
 import { literal, type Names } from '../names.ts';
 import { atomically, free, idText, iso, now, oneMore } from '../sql.ts';
-import { dueValues, findDue, inTurn, newLease } from './due.ts';
+import { claimOrder, dueValues, findDue, newLease } from './due.ts';
 import { distinctKeys, frontOf, headOf, lockKeys } from './keys.ts';
 import { lane } from './lanes.ts';
 import { ofLastAttempt, withAttempt } from './settle.ts';
@@ -64,7 +64,7 @@ export async function claimHeads(
   );
 }
 
-/** `ClaimStatements.claimFollowers`. A row that another session has locked ends its key's run, so that none passes it. */
+/** `ClaimStatements.claimFollowers`. A row that another session has locked ends its key's series, so that none passes it. */
 export async function claimFollowers(
   database: InboxDatabase,
   names: Names,
@@ -121,7 +121,7 @@ function claimFrom(
   { maxBytes, maxRetries, joining }: Record<'maxBytes' | 'maxRetries' | 'joining', string>,
 ): string {
   const lostLease = 'CASE WHEN f.[State] = 1 OR f.[LostLeases] > 0 THEN 1 ELSE 0 END';
-  const order = `${inTurn(query, 'f.[Sequence]')}, f.[Id]`;
+  const order = `${claimOrder(query, 'f.[Sequence]')}, f.[Id]`;
   return `${countAttempt(lease, maxRetries)}
 FROM (
   SELECT p.* FROM (

@@ -38,7 +38,7 @@ export function findDue(
 }
 
 /** The order in which a claim chooses from the candidates `f`. A ready one has no due time, and nulls sort first. */
-export function inTurn({ readyFirst }: ClaimQuery, sequence: string): string {
+export function claimOrder({ readyFirst }: ClaimQuery, sequence: string): string {
   return readyFirst ? `f.[NextAttemptAtUtc], ${sequence}` : sequence;
 }
 

@@ -10,7 +10,7 @@ import type { InboxDatabase } from '../driver/database.ts';
 import { besides, dirty, taking, writing } from '../hints.ts';
 import type { Names } from '../names.ts';
 import { idText, now } from '../sql.ts';
-import { dueValues, findDue, inTurn, newLease } from './due.ts';
+import { claimOrder, dueValues, findDue, newLease } from './due.ts';
 import { lane, laneIsActive } from './lanes.ts';
 
 /** How a claim leases keys. */
@@ -70,7 +70,7 @@ function keyIn(row: DriverRow): KeyLease {
 function leaseDue(names: Names, query: ClaimQuery): string {
   const due = findDue(names, query, 'k', 'k.[KeyDigest], k.[HeadSequence], k.[NextAttemptAtUtc]', unleased);
   return `${lease}
-FROM (SELECT TOP (@p2) f.[KeyDigest] FROM (${due}) AS f ORDER BY ${inTurn(query, 'f.[HeadSequence]')}) AS c
+FROM (SELECT TOP (@p2) f.[KeyDigest] FROM (${due}) AS f ORDER BY ${claimOrder(query, 'f.[HeadSequence]')}) AS c
 INNER LOOP JOIN ${names.keys} AS k ${taking} ON k.[KeyDigest] = c.[KeyDigest]
 WHERE ${unleased};
 IF @@ROWCOUNT < @p2${findDue(names, query, 'k', identityOf('k'), unleased, dirty)};`;

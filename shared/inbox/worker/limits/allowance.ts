@@ -27,14 +27,14 @@ const MAX_AHEAD_MS = 2 * RESERVE_MS;
 const SWAP_TRIES = 10;
 
 /**
- * Keeps one run within its type's `rate`. A *start* is one message that is passed to the handler. All workers count
+ * Keeps one invocation within its type's `rate`. A *start* is one message that is passed to the handler. All workers count
  * their starts in a shared `StartLog`, in three steps:
  *
- * 1. Before a claim, the run takes an *option*, which keeps some starts free while the claim is under way.
+ * 1. Before a claim, the invocation takes an *option*, which keeps some starts free while the claim is under way.
  * 2. After the claim, it *reserves* one start for each message that it got.
  * 3. Once the handler has been called, it replaces the reservation with the real times of the starts.
  *
- * Starts that the run does not need are freed at once. So a worker that dies uses up only the starts of the
+ * Starts that the invocation does not need are freed at once. So a worker that dies uses up only the starts of the
  * messages that it had claimed.
  */
 export class Allowance {

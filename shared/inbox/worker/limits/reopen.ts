@@ -1,17 +1,17 @@
 import { limitsOf } from '../../../transaction/transaction.ts';
-import type { RunOptions } from '../options.ts';
-import type { Run } from '../run.ts';
+import type { InvocationState } from '../invocation-state.ts';
+import type { InvocationOptions } from '../options.ts';
 
-type Options = Pick<RunOptions<unknown>, 'store' | 'keepLeased'>;
+type Options = Pick<InvocationOptions<unknown>, 'store' | 'keepLeased'>;
 
 const TRIAL_MS = 30_000;
 
 /**
- * Opens the slots that got no connection, as a new run would. Renewals of leases need a connection beside the slots, so
- * a run that renews opens only as many as leave it one. Never rejects.
+ * Opens the slots that got no connection, as a new invocation would. Renewals of leases need a connection beside the
+ * slots, so an invocation that renews opens only as many as leave it one. Never rejects.
  */
 export async function reopenSlots(
-  { slots, allowsClaims }: Run,
+  { slots, allowsClaims }: InvocationState,
   { store, keepLeased }: Options,
 ): Promise<void> {
   const { closed, free } = slots;

@@ -1,29 +1,31 @@
 /**
  * How much time a task gets, and whether it may start.
  *
- * A task gets what is left of its run and of its lease. It starts only with time to spare, the *reserve*. That is what
- * its type's slowest recent task took, and more if the tasks are uneven, up to half the timeout. With
+ * A task gets what is left of its invocation and of its lease. It starts only with time to spare, the *reserve*. That
+ * is what its type's slowest recent task took, and more if the tasks are uneven, up to half the timeout. With
  * `onLeaseLost: 'fail'`, the reserve is at least a quarter of the timeout, or 30 s if that is less.
  *
  * The exceptions:
  *
- * - A task always starts if a new run would offer hardly more. For the same reason, a short timeout has less reserve.
- * - If no run follows at once, the time that this one leaves is lost. So it learns no reserve.
+ * - A task always starts if a new invocation would offer hardly more. For the same reason, a short timeout has less
+ *   reserve.
+ * - If no invocation follows at once, the time that this one leaves is lost. So it learns no reserve.
  * - The halves of a failed batch need no reserve, because they use the one that was kept for the batch.
- * - A run without an end needs none either. Each task gets the whole timeout, or goes back if its lease is too short.
+ * - An invocation without an end needs none either. Each task gets the whole timeout, or goes back if its lease is too
+ *   short.
  *
- * With or without a reserve, a task needs as much time as the slowest success of the latest run took.
+ * With or without a reserve, a task needs as much time as the slowest success of the latest invocation took.
  */
 import { Deadline } from '../../../core/deadline.ts';
 import { fits, isFullTime, noticeMs } from '../../attempt/slots.ts';
+import type { InvocationState } from '../invocation-state.ts';
 import type { LaneSettings } from '../options.ts';
-import type { Run } from '../run.ts';
 import type { Durations } from './durations.ts';
 
 /** The reserve is the peak, plus this many times the gap between the peak and a typical task. */
 const HEADROOM = 4;
 const AT_MOST_ONCE_MS = 30_000;
-/** No reserve takes this part of a timeout, so that a run has time to start tasks after its margins. */
+/** No reserve takes this part of a timeout, so that an invocation has time to start tasks after its margins. */
 const UNRESERVED_MS = 4_000;
 /** A task that has this share of the time of its claim's first task counts as having all of it. */
 const WHOLE = 0.99;
@@ -37,34 +39,34 @@ type Timing = Pick<
 export interface ClaimTime {
   /** The limit of a task that starts now. */
   leftMs(): number;
-  /** True if a new run would offer hardly more. Only then does a timeout use up an attempt. */
+  /** True if a new invocation would offer hardly more. Only then does a timeout use up an attempt. */
   isFull(): boolean;
   /** @param halved the task is part of a batch that has failed */
   mayStart(halved: boolean): boolean;
 }
 
-/** Applies these rules to one type during one run. */
+/** Applies these rules to one type during one invocation. */
 export class TaskTime {
   readonly #timing: Timing;
   readonly #durations: Durations;
-  readonly #run: Pick<Run, 'fullMs'>;
+  readonly #invocation: Pick<InvocationState, 'fullMs'>;
   readonly #timeoutMs: number;
 
-  constructor(timing: Timing, durations: Durations, run: Pick<Run, 'fullMs'>) {
+  constructor(timing: Timing, durations: Durations, invocation: Pick<InvocationState, 'fullMs'>) {
     this.#timing = timing;
     this.#durations = durations;
-    this.#run = run;
+    this.#invocation = invocation;
     this.#timeoutMs = timing.deadline.remainingMs();
   }
 
   /** True if a message that is claimed now would have the time to start. */
   get allowsClaim(): boolean {
-    return this.#fitsRun() && this.#hasReserve(this.leftMs());
+    return this.#fitsInvocation() && this.#hasReserve(this.leftMs());
   }
 
-  /** True if only the reserve keeps the type from a claim, and the next run would follow at once. */
-  get prefersNextRun(): boolean {
-    return this.#timing.followed && this.#fitsRun() && !this.#hasReserve(this.leftMs());
+  /** True if only the reserve keeps the type from a claim, and the next invocation would follow at once. */
+  get prefersNextInvocation(): boolean {
+    return this.#timing.followed && this.#fitsInvocation() && !this.#hasReserve(this.leftMs());
   }
 
   /**
@@ -93,26 +95,26 @@ export class TaskTime {
     const firstMs = this.leftMs(lease);
     return {
       leftMs: () => this.leftMs(lease),
-      isFull: () => isFullTime(this.leftMs(lease), this.#run.fullMs),
+      isFull: () => isFullTime(this.leftMs(lease), this.#invocation.fullMs),
       mayStart: (halved) => {
         const leftMs = this.leftMs(lease);
-        if (!fits(leftMs, this.#run.fullMs, this.#durations.slowestMs ?? 0)) return false;
+        if (!fits(leftMs, this.#invocation.fullMs, this.#durations.slowestMs ?? 0)) return false;
         if (halved) return true;
         return this.#timing.deadline.slides ? leftMs >= firstMs * WHOLE : this.#hasReserve(leftMs);
       },
     };
   }
 
-  #fitsRun(): boolean {
+  #fitsInvocation(): boolean {
     // With `onLeaseLost: 'fail'`, a message that runs out of time becomes Failed. So until we know how long the
     // handler takes, a message starts only if nearly all of the invocation's time is left.
     const unknownMs = this.#timing.onLeaseLost === 'fail' ? Infinity : 0;
-    return fits(this.leftMs(), this.#run.fullMs, this.#durations.slowestMs ?? unknownMs);
+    return fits(this.leftMs(), this.#invocation.fullMs, this.#durations.slowestMs ?? unknownMs);
   }
 
   /** The reserve must end before the task's signal is aborted. */
   #hasReserve(leftMs: number): boolean {
-    return isFullTime(leftMs, this.#run.fullMs) || leftMs - noticeMs(leftMs) >= this.#reserveMs();
+    return isFullTime(leftMs, this.#invocation.fullMs) || leftMs - noticeMs(leftMs) >= this.#reserveMs();
   }
 
   #reserveMs(): number {

@@ -28,7 +28,7 @@ export class IsolationGroup {
   alone = false;
 }
 
-/** One handler function's membership of an `IsolationGroup`. A host keeps the same member from run to run. */
+/** One handler function's membership of an `IsolationGroup`. A host keeps the same member from one invocation to the next. */
 export class GroupMember {
   readonly #group: IsolationGroup;
   /** This member's share of `IsolationGroup.claims`. */
@@ -36,13 +36,13 @@ export class GroupMember {
   #hasClaimed = false;
   #inLineSince: Instant | undefined;
   /** When this member's turn ends. Undefined until the turn has begun. */
-  #turn: Deadline | undefined;
+  #turnEnds: Deadline | undefined;
 
   constructor(group = new IsolationGroup()) {
     this.#group = group;
   }
 
-  /** Returns the member that a host has given this run. On Lambda, returns the only member of a new group. */
+  /** Returns the member that a host has given this invocation. On Lambda, returns the only member of a new group. */
   static current(): GroupMember {
     return currentMember.getStore() ?? new GroupMember();
   }
@@ -84,8 +84,8 @@ export class GroupMember {
 
   #turnGoesOn(): boolean {
     if (this.#inLineSince === undefined) return false;
-    this.#turn ??= Deadline.in(since(this.#inLineSince));
-    return this.#turn.remainingMs() > 0;
+    this.#turnEnds ??= Deadline.in(since(this.#inLineSince));
+    return this.#turnEnds.remainingMs() > 0;
   }
 
   /** Call it once the claim's outcomes are written. */
@@ -98,14 +98,14 @@ export class GroupMember {
 
   leaveLine(): void {
     this.#inLineSince = undefined;
-    this.#turn = undefined;
+    this.#turnEnds = undefined;
     if (this.#group.line.delete(this)) this.#group.changes.emit('change');
   }
 
   /**
-   * Waits until this member may claim, and then starts a run. A run ends when its member may no longer claim, so
-   * the waiting happens here and never uses up a handler's time. Resolves to true if a suspect may have ended the
-   * run early.
+   * Waits until this member may claim, and then starts an invocation. An invocation ends when its member may no longer
+   * claim, so the waiting happens here and never uses up a handler's time. Resolves to true if a suspect may have ended
+   * the invocation early.
    */
   async runInTurn(run: () => Promise<unknown>, stop: AbortSignal): Promise<boolean> {
     let keepsPlace = false;

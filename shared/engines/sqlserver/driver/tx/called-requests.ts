@@ -14,7 +14,7 @@ interface Call {
 }
 
 /**
- * The requests that have been called, but have not asked for the connection. mssql asks one turn of the event loop later.
+ * The requests that have been called, but have not asked for the connection. mssql asks one pass of the event loop later.
  * A rollback to a savepoint would overtake such a request, whose write would then commit.
  */
 export class CalledRequests {

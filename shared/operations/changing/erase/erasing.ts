@@ -22,7 +22,7 @@ const advice = {
 };
 
 /** One erase request at work, with what it has done and left so far. */
-export class Run {
+export class Erasing {
   readonly request: RequestOf<'erase'>;
   readonly erasures: Erasures;
   readonly changed: Changed[] = [];

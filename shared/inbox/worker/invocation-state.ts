@@ -4,16 +4,16 @@ import type { Telemetry } from '../../core/telemetry.ts';
 import { Slots } from '../attempt/slots.ts';
 import type { Checkpoint } from './options.ts';
 import { MAX_WAITING_PER_SLOT } from './schedule/claim-size.ts';
-import { RunIsolation } from './suspects/isolation.ts';
+import { InvocationIsolation } from './suspects/isolation.ts';
 import { Tally } from './tally.ts';
 
-/** At a connection limit, claims fail while tasks pass. So a run is failing only if nothing has passed for this long. */
+/** At a connection limit, claims fail while tasks pass. So an invocation is failing only if nothing has passed for this long. */
 const FAILING_AFTER_MS = 15_000;
 /** While no claim is possible, the ends of tasks are reported at most this often. */
 const REPORT_EVERY_MS = 50;
 
 /**
- * What the lanes of one run share: the slots, the time, the open claims, and the reasons to end early.
+ * What the lanes of one invocation share: the slots, the time, the open claims, and the reasons to end early.
  *
  * | state         | new claims | new attempts | what begins it                             |
  * |---------------|------------|--------------|--------------------------------------------|
@@ -21,10 +21,10 @@ const REPORT_EVERY_MS = 50;
  * | broken        | no         | yes          | `breakOff`: a claim or a store call threw  |
  * | database lost | no         | no           | `loseDatabase`                             |
  */
-export class Run {
+export class InvocationState {
   readonly tally: Tally;
   readonly slots: Slots;
-  readonly isolation = new RunIsolation();
+  readonly isolation = new InvocationIsolation();
   /** Call it with the types of the messages that became due because an earlier message of their key has ended. */
   readonly onNextTypes: (types: readonly string[]) => void;
   /** When each open claim was sent, by its lease. The oldest is first. */
@@ -37,7 +37,7 @@ export class Run {
   #onChange: ((changed: true) => void) | undefined;
   #changedAt = 0;
 
-  constructor(parallelism: number, telemetry: Telemetry, onNextTypes: Run['onNextTypes']) {
+  constructor(parallelism: number, telemetry: Telemetry, onNextTypes: InvocationState['onNextTypes']) {
     this.tally = new Tally(telemetry);
     this.slots = new Slots(parallelism, telemetry.logger);
     this.onNextTypes = onNextTypes;
@@ -78,13 +78,13 @@ export class Run {
     return this.slots.free > 0 || this.slots.waiting < aheadBy;
   }
 
-  /** The time that the run's first message had. A new invocation would give a message no more. */
+  /** The time that the invocation's first message had. A new invocation would give a message no more. */
   get fullMs(): number {
     return this.#fullMs;
   }
 
   /**
-   * Records the *full time*: the time that is left for the run's first message. A timeout uses up an attempt only
+   * Records the *full time*: the time that is left for the invocation's first message. A timeout uses up an attempt only
    * if the handler had nearly that much.
    *
    * Call it after each claim. If it were measured before a slow claim, no handler would get the full time, and one
@@ -120,7 +120,7 @@ export class Run {
     this.changed();
   }
 
-  /** Lets nothing more start. The first reason is the one that the run reports. */
+  /** Lets nothing more start. The first reason is the one that the invocation reports. */
   loseDatabase(reason: string): void {
     this.#unavailable ??= reason;
   }
@@ -146,7 +146,7 @@ export class Run {
     if (this.#thrown) throw this.#thrown.error;
   }
 
-  /** Reports that a claim may be possible now, or that the run may be over. */
+  /** Reports that a claim may be possible now, or that the invocation may be over. */
   changed(): void {
     this.#changedAt = performance.now();
     this.#onChange?.(true);

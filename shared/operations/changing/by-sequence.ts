@@ -11,7 +11,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { Deadline } from '../../core/deadline.ts';
-import type { ListQuery, Operations, Turn } from '../port/port.ts';
+import type { ListQuery, Operations, SequencePlace } from '../port/port.ts';
 import { closingTime } from '../port/wait-limit.ts';
 import { sliceOf } from '../reading/slices.ts';
 import { demand } from '../requests/requests.ts';
@@ -28,13 +28,13 @@ const CURSOR = /^(-?\d{1,19})?\.([\da-f-]{36})?\.(-?\d{1,19})?\.(-?\d{1,19})?\.[
 interface Slice {
   readonly query: ListQuery;
   /** No message of the slice comes before this one. */
-  readonly front: Turn;
+  readonly front: SequencePlace;
 }
 
 /** What a cursor stands for. */
 interface Position {
   /** The last message that a page of this round has had. */
-  readonly last?: Turn | undefined;
+  readonly last?: SequencePlace | undefined;
   /** The sequence with which this round began. */
   readonly top?: bigint | undefined;
   /** The sequence with which the previous round began. */
@@ -44,7 +44,7 @@ interface Position {
 /** By the cursor of the next page. */
 const kept = new Map<string, Pager>();
 
-export interface TurnRequest {
+export interface SequenceRequest {
   /** The selection, in the order of its index. */
   readonly query: ListQuery;
   readonly backwards: boolean;
@@ -54,7 +54,7 @@ export interface TurnRequest {
   readonly limit: number;
 }
 
-export interface TurnPage {
+export interface SequencePage {
   /** They may be stale, so check them again. The last page is never full, so the caller can add to it. */
   readonly ids: readonly string[];
   readonly next: string | null;
@@ -62,7 +62,7 @@ export interface TurnPage {
   readonly endsRound?: true;
 }
 
-export async function pageInTurn(store: Operations, request: TurnRequest): Promise<TurnPage> {
+export async function pageBySequence(store: Operations, request: SequenceRequest): Promise<SequencePage> {
   const { after = '', limit } = request;
   const pager = kept.get(after) ?? new Pager(request);
   kept.delete(after);
@@ -100,9 +100,9 @@ class Pager {
   #uncut: ListQuery | undefined;
   /** The slices that may have messages beyond `#ahead`. */
   #slices: Slice[] = [];
-  #ahead: Turn[] = [];
+  #ahead: SequencePlace[] = [];
 
-  constructor({ query, backwards, after }: TurnRequest) {
+  constructor({ query, backwards, after }: SequenceRequest) {
     this.position = after === undefined ? {} : positionOf(after);
     this.#backwards = backwards;
     this.#uncut = query;
@@ -121,7 +121,7 @@ class Pager {
     return true;
   }
 
-  async take(store: Operations, count: number): Promise<Turn[]> {
+  async take(store: Operations, count: number): Promise<SequencePlace[]> {
     if (this.#ahead.length < count && this.#slices.length > 0) await this.#readAhead(store);
     const page = this.#ahead.splice(0, count);
     const { last, top, floor } = this.position;
@@ -132,27 +132,32 @@ class Pager {
   async #readAhead(store: Operations): Promise<void> {
     const after = this.#ahead.at(-1) ?? this.position.last;
     const finished = new Set<Slice>();
-    let merged: Turn[] = [];
+    let merged: SequencePlace[] = [];
     for (const slice of this.#slices.sort((a, b) => this.#compare(a.front, b.front))) {
       const end = merged[READ_AHEAD - 1];
       if (end && this.#compare(end, slice.front) < 0) break;
-      const turns = await this.#sorted(store, slice.query, after, READ_AHEAD);
-      if (turns.length === 0) finished.add(slice);
-      merged = [...merged, ...turns].sort((a, b) => this.#compare(a, b)).slice(0, READ_AHEAD);
+      const places = await this.#sorted(store, slice.query, after, READ_AHEAD);
+      if (places.length === 0) finished.add(slice);
+      merged = [...merged, ...places].sort((a, b) => this.#compare(a, b)).slice(0, READ_AHEAD);
     }
     // A read that is not full has reached the end of every slice.
     this.#slices = merged.length < READ_AHEAD ? [] : this.#slices.filter((slice) => !finished.has(slice));
     this.#ahead = [...this.#ahead, ...merged];
   }
 
-  async #sorted(store: Operations, slice: ListQuery, from: Turn | undefined, limit: number): Promise<Turn[]> {
+  async #sorted(
+    store: Operations,
+    slice: ListQuery,
+    from: SequencePlace | undefined,
+    limit: number,
+  ): Promise<SequencePlace[]> {
     const rows = await store.sequences({ ...slice, backwards: this.#backwards, from, limit });
-    const turns = rows.map((row) => ({ sequence: BigInt(row.text('sequence')), id: row.text('id') }));
+    const places = rows.map((row) => ({ sequence: BigInt(row.text('sequence')), id: row.text('id') }));
     const { floor } = this.position;
-    return floor === undefined ? turns : turns.filter(({ sequence }) => sequence > floor);
+    return floor === undefined ? places : places.filter(({ sequence }) => sequence > floor);
   }
 
-  #compare(a: Turn, b: Turn): number {
+  #compare(a: SequencePlace, b: SequencePlace): number {
     const order = Number(a.sequence - b.sequence) || (a.id < b.id ? -1 : 1);
     return this.#backwards ? -order : order;
   }
