@@ -1,12 +1,5 @@
 import { NOT_YET_PATTERN } from '../../../core/not-yet.ts';
-import {
-  justDueSeconds,
-  refundedSearch,
-  retiredDays,
-  turnSeconds,
-  waitsSearch,
-} from '../../../operations/reading/status.ts';
-import { countLimit } from '../../../operations/responses/index.ts';
+import { justDueSeconds, retiredDays, turnSeconds, waitsSearch } from '../../../operations/reading/status.ts';
 import { by, dirty, type FilteredIndex, rowsIn, seek } from '../hints.ts';
 import { keptDueSince } from '../inbox/settle.ts';
 import { binary, type Names } from '../names.ts';
@@ -15,9 +8,9 @@ import { inboxDueFirst, retrying } from './samples.ts';
 import { age, keyedRows, scanLimit, tried, waits } from './shared.ts';
 import { blockedKeys, laneState, looseScan } from './status-parts.ts';
 
-/** A value of the head `r` of the key `i`. */
-const ofHead = (names: Names, value = 'r.[CreatedAtUtc]'): string =>
-  `(SELECT TOP (1) ${value} FROM ${keyedRows(names, seek)} AND r.[KeyDigest] = i.[KeyDigest] AND r.[Sequence] = i.[HeadSequence])`;
+/** When the head of the key `i` was created. */
+const ofHead = (names: Names): string =>
+  `(SELECT TOP (1) r.[CreatedAtUtc] FROM ${keyedRows(names, seek)} AND r.[KeyDigest] = i.[KeyDigest] AND r.[Sequence] = i.[HeadSequence])`;
 
 /** Inbox lanes. A type that is only ever parked behind other types is found among the first keyed rows. */
 export function inboxLanes(names: Names): string {
@@ -47,10 +40,9 @@ WHERE n.[LastClaimAtUtc] > DATEADD(day, -${retiredDays}, ${now}) OR ${paused('n'
 SELECT ISNULL(l.[Consumer], N'') AS [consumer], l.[MessageType] AS [message_type], l.[Known] AS [known], ${age('l.[Since]')} AS [age] FROM @lanes AS l;`;
 }
 
-/** Why a row waits. Null for a retry. */
-function whyItWaits(alias: string): string {
-  return `CASE WHEN NOT (${tried(alias)}) THEN 'scheduled' WHEN ${alias}.[LastError] LIKE N'${NOT_YET_PATTERN}' THEN 'not yet' END`;
-}
+/** Why the row `m` of `inboxDueFirst` waits. Null for a retry, and if its time has come. */
+const whyItWaits = `CASE WHEN m.[Waits] = 0 THEN NULL WHEN NOT (${tried('m')}) THEN 'scheduled'
+      WHEN m.[LastError] LIKE N'${NOT_YET_PATTERN}' THEN 'not yet' END`;
 
 /**
  * The row `i` is parked behind the head of the key `k`, which waits or has only just become due. A replayed row has a due
@@ -65,9 +57,10 @@ const isParked = 'CASE WHEN k.[Blocked] = 0 AND k.[HeadSequence] = i.[Sequence] 
 /** 1 if it is scheduled too, which only a job with a `jobKey` can be. */
 const parkedJob = `i.[Scheduled] * ${isParked}`;
 
-/** `LEAST` needs SQL Server 2022. */
-const nextWait = `CASE WHEN next_waits.[NextAt] IS NULL OR parked_rows.[NextAt] < next_waits.[NextAt]
-    THEN parked_rows.[NextAt] ELSE next_waits.[NextAt] END`;
+/** `LEAST`, which needs SQL Server 2022. */
+function earlier(one: string, other: string): string {
+  return `CASE WHEN ${one} IS NULL OR ${other} < ${one} THEN ${other} ELSE ${one} END`;
+}
 
 /** The head of the key `k` has another type than the row `i`, and is not just taking its turn. */
 const behindOtherType = `k.[LaneDigest] <> i.[LaneDigest]
@@ -121,16 +114,12 @@ export function inboxStatus(names: Names, backlogRows: number): string {
 )`;
   const freeKey = `i.[LockedUntilUtc] <= ${now}`;
   // A row that another program ended stays in these indexes until maintenance completes it.
-  const ofRows = (from: string, limit = backlogRows) =>
-    counted(`${from} AND i.[State] < 2`, free('i'), 'i.[State] = 1', limit);
+  const ofRows = (from: string) =>
+    counted(`${from} AND i.[State] < 2`, free('i'), 'i.[State] = 1', backlogRows);
   const ofKeys = (from: string, limit = backlogRows) =>
     counted(from, freeKey, 'i.[LockToken] IS NOT NULL', limit);
   const oldest = (from: string, unleased: string, order = 'i.[NextAttemptAtUtc]', since = order): string =>
     `SELECT * FROM (SELECT TOP (1) ${since} AS [Since] FROM ${from} AND ${unleased} ORDER BY ${order}) AS s`;
-  const refunded = (from: string, since: string): string =>
-    `SELECT * FROM (SELECT TOP (${refundedSearch}) ${since} AS [Since] FROM ${from} ORDER BY i.[NextAttemptAtUtc]) AS s`;
-  const soonest = (from: string, why: string): string =>
-    `SELECT * FROM (SELECT TOP (${waitsSearch}) ${why} AS [Why], i.[NextAttemptAtUtc] AS [Due] FROM ${from} ORDER BY i.[NextAttemptAtUtc]) AS s`;
   // The index is on the texts. `rows` adds the digest, which tells apart types that differ only in case.
   const failed = `${rows('inbox_index_failed')} AND i.[Consumer] = ${binary('l.[Consumer]')} AND i.[MessageType] = ${binary('l.[MessageType]')}`;
   return `
@@ -139,7 +128,7 @@ INSERT INTO @lanes SELECT CONVERT(BINARY(32), g.[digest], 2), g.[consumer], g.[m
 FROM OPENJSON(@p1) WITH ([digest] CHAR(64), [consumer] NVARCHAR(200), [messageType] NVARCHAR(200)) AS g;${keyedSample(names, backlogRows, rows, failed)}
 SELECT l.[Consumer] AS [consumer], l.[MessageType] AS [message_type],
   ready_rows.[Free] AS [ready_due], ready_rows.[Busy] AS [ready_busy], due_rows.[Free] AS [come_due],
-  due_rows.[Busy] AS [come_busy], waiting_rows.[Free] + waiting_rows.[Busy] AS [waiting],
+  due_rows.[Busy] AS [come_busy], timed.[Waiting] AS [waiting],
   ready_keys.[Free] AS [keys_due], ready_keys.[Busy] AS [keys_busy], due_keys.[Free] AS [keys_come],
   due_keys.[Busy] AS [keys_come_busy],
   ready_rows.[Expired] + due_rows.[Expired] + ready_keys.[Expired] + due_keys.[Expired] AS [expired],
@@ -147,28 +136,30 @@ SELECT l.[Consumer] AS [consumer], l.[MessageType] AS [message_type],
   ISNULL(parked_rows.[Parked], 0) AS [parked], ISNULL(parked_rows.[Seen], 0) AS [parked_seen],
   parked_rows.[HeldUp] AS [held_up], failed_rows.[Failed] AS [failed],
   ${blockedKeys(`i.[BlocksKey] FROM ${failed}`)} AS [blocked],
-  ${age('oldest_due.[Since]')} AS [oldest_due_seconds], ${age('lane_row.[LastClaimAtUtc]')} AS [last_claim_seconds],
+  ${age(earlier('oldest_due.[Since]', 'timed.[KeptSince]'))} AS [oldest_due_seconds], ${age('lane_row.[LastClaimAtUtc]')} AS [last_claim_seconds],
   CASE WHEN lane_row.[ThrottledUntilUtc] > ${now} THEN ${iso('lane_row.[ThrottledUntilUtc]')} END AS [throttled_until],
   lane_row.[ThrottledReason] AS [throttled_reason], lane_row.[StartLog] AS [start_log],
-  next_waits.[Scheduled] AS [waits_scheduled], next_waits.[NotYet] AS [waits_not_yet],
-  parked_rows.[Jobs] AS [waits_parked], ${iso(nextWait)} AS [waits_next_at],
-  retry_sample.[Retries] AS [retries], ${age('parked_rows.[HeldSince]')} AS [held_seconds],
+  timed.[Scheduled] AS [waits_scheduled], timed.[NotYet] AS [waits_not_yet],
+  parked_rows.[Jobs] AS [waits_parked], ${iso(earlier('timed.[NextAt]', 'parked_rows.[NextAt]'))} AS [waits_next_at],
+  timed.[Retries] AS [retries], ${age('parked_rows.[HeldSince]')} AS [held_seconds],
   failed_rows.[Missed] AS [on_failed_missed], ${laneState}
 FROM @lanes AS l
 LEFT JOIN ${names.inboxLanes} AS lane_row ON lane_row.[LaneDigest] = l.[LaneDigest]
 CROSS APPLY ${ofRows(rows('inbox_index_ready'))} AS ready_rows
 CROSS APPLY ${ofRows(rows('inbox_index_waiting', '<='))} AS due_rows
-CROSS APPLY ${ofRows(rows('inbox_index_waiting', '>'), scanLimit)} AS waiting_rows
 CROSS APPLY ${ofKeys(rows('keys_index_due'))} AS ready_keys
 CROSS APPLY ${ofKeys(rows('keys_index_waiting', '<='))} AS due_keys
 CROSS APPLY ${ofKeys(rows('keys_index_waiting', '>'), scanLimit)} AS waiting_keys
 CROSS APPLY (
-  SELECT SUM(IIF(t.[Why] = 'scheduled', 1, 0)) AS [Scheduled], SUM(IIF(t.[Why] = 'not yet', 1, 0)) AS [NotYet], MIN(t.[Due]) AS [NextAt] FROM (
-    ${soonest(`${rows('inbox_index_waiting', '>')} AND i.[State] < 2`, whyItWaits('i'))}
-    UNION ALL ${soonest(rows('keys_index_waiting', '>'), ofHead(names, whyItWaits('r')))}
-  ) AS t WHERE t.[Why] IS NOT NULL
-) AS next_waits
-CROSS APPLY (SELECT COUNT(*) AS [Retries] FROM ${inboxDueFirst(names, 'l.[LaneDigest]', countLimit)} AS m WHERE ${retrying('inbox', 'm')}) AS retry_sample
+  SELECT ISNULL(SUM(t.[Waits] * (1 - t.[Keyed])), 0) AS [Waiting], ISNULL(SUM(t.[Retrying]), 0) AS [Retries],
+    SUM(IIF(t.[Why] = 'scheduled', 1, 0)) AS [Scheduled], SUM(IIF(t.[Why] = 'not yet', 1, 0)) AS [NotYet],
+    MIN(CASE WHEN t.[Why] IS NOT NULL THEN t.[NextAttemptAtUtc] END) AS [NextAt], MIN(t.[KeptSince]) AS [KeptSince]
+  FROM (
+    SELECT m.[Waits], m.[Keyed], m.[NextAttemptAtUtc], ${whyItWaits} AS [Why],
+      CASE WHEN ${retrying('inbox', 'm')} THEN 1 ELSE 0 END AS [Retrying], ${keptDueSince('m')} AS [KeptSince]
+    FROM ${inboxDueFirst(names, 'l.[LaneDigest]', scanLimit)} AS m
+  ) AS t
+) AS timed
 CROSS APPLY (
   SELECT COUNT(*) AS [Failed], ISNULL(SUM(s.[BlocksKey]), 0) AS [Blocked], COUNT(s.[FinalAttempt]) AS [Missed] FROM (
     SELECT TOP (${scanLimit}) i.[FinalAttempt], CONVERT(INT, ISNULL(i.[BlocksKey], 0)) AS [BlocksKey] FROM ${failed}
@@ -193,7 +184,5 @@ CROSS APPLY (SELECT MIN(t.[Since]) AS [Since] FROM (
   UNION ALL ${oldest(rows('inbox_index_waiting', '<='), free('i'))}
   UNION ALL ${oldest(rows('keys_index_due'), freeKey, 'i.[HeadSequence]', ofHead(names))}
   UNION ALL ${oldest(rows('keys_index_waiting', '<='), freeKey)}
-  UNION ALL ${refunded(`${rows('inbox_index_waiting')} AND i.[State] < 2`, keptDueSince('i'))}
-  UNION ALL ${refunded(rows('keys_index_waiting'), ofHead(names, keptDueSince('r')))}
 ) AS t) AS oldest_due;`;
 }

@@ -9,7 +9,9 @@ import { settingsAt, tour } from '../../../../support/engine/tour.ts';
 import { inboxRow } from '../../../../support/inbox-rows.ts';
 import { tcpProxy } from '../../../../support/tcp-proxy.ts';
 
-const db = await postgres.createDatabase();
+/** The longest name makes the longest statements. */
+const schema = 's'.repeat(63);
+const db = await postgres.createDatabase({ tables: { schema } });
 const warnings: string[] = [];
 const proxy = await tcpProxy(db.url, (answer) => {
   // The server warns about a SET LOCAL outside a transaction block, which would pin.
@@ -41,10 +43,10 @@ test('behind a proxy, nothing pins but an insert that numbers its own rows', asy
       Reflect.apply(original, this, [query]);
     });
   }
-  await tour(db, () => url);
+  await tour(db, () => url, schema);
   await db.inbox.ingest([inboxRow({ partitionKey: 'k' })]);
   const switchingRole = inboxHandler(
-    { messageType: 'order.placed', settings: settingsAt(url) },
+    { messageType: 'order.placed', settings: settingsAt(url, schema) },
     (_, { tx }) => tx.query('SET LOCAL ROLE pg_monitor'),
   );
   expect(await switchingRole({})).toMatchObject({ handled: 1 });

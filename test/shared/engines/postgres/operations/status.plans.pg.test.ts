@@ -68,6 +68,26 @@ it('status reads partial indexes only: 200,000 rows of history cost no page', as
   }
 });
 
+it('status looks up a waiting job once for its reason, and once for the jobs behind it', async () => {
+  const [types, each] = [12, 1000];
+  await pool.query(
+    `WITH jobs AS (
+       INSERT INTO inbox_messages (id, source, external_message_id, message_type, partition_key, payload, created_at_utc, next_attempt_at_utc)
+       SELECT gen_random_uuid(), 'relaybox-job:job.' || n % ${types}, n, 'job.' || n % ${types}, n, '{}', now(), now() + interval '1 day'
+       FROM generate_series(1, ${types * each}) AS n RETURNING *
+     )
+     INSERT INTO inbox_keys (consumer, source, partition_key, head_sequence, head_type, next_attempt_at_utc)
+     SELECT consumer, source, partition_key, sequence, message_type, next_attempt_at_utc FROM jobs`,
+  );
+  await pool.query('ANALYZE inbox_messages, inbox_keys');
+  const messageTypes = Array.from({ length: types }, (_, n) => `job.${n}`);
+  const lanes = { consumers: messageTypes.map(() => ''), messageTypes, backlogRows: 10_001 };
+  const { text, values = [] } = inboxStatus(tables, lanes);
+  const scans = nodes(await planOf(text, values)).filter((node) => 'Relation Name' in node);
+  const lookups = scans.reduce((sum, node) => sum + Number(node['Actual Loops']), 0);
+  expect(lookups / (types * each)).toBeCloseTo(2, 1);
+});
+
 it('loose scans stay one probe per step while the statistics know nothing of a flood', async () => {
   const fresh = await createMigratedDatabase();
   onTestFinished(() => fresh.drop());

@@ -1,6 +1,10 @@
 import { globSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
+import { postgresNames } from '../../../../../shared/engines/postgres/names.ts';
+import { listPage } from '../../../../../shared/engines/postgres/operations/list.ts';
+import type { Filter } from '../../../../../shared/operations/requests/filters.ts';
+import { listStates } from '../../../../../shared/operations/responses/index.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
 import { erasures, floors, inbox, maintenance, operations, outbox, producer } from './calls.ts';
 import { record } from './record.ts';
@@ -24,6 +28,21 @@ const sent = await record(async (note) => {
 
 test.runIf(getsAll)('statements.sql shows what is sent', async () => {
   await expect(`${HEADER}\n${sent}`).toMatchFileSnapshot('./statements.sql');
+});
+
+test('with the longest name for the schema, no statement has the 16 KB that pin RDS Proxy', () => {
+  const schema = 's'.repeat(63);
+  const filters = {
+    ...{ destination: 'd', consumer: 'c', messageType: 't', source: 'self', partitionKey: 'k' },
+    ...{ correlationId: 'c', since: 1, until: 1, error: 'e', blocking: true, unhandled: true },
+  } satisfies Required<Omit<Filter, 'box'>>;
+  const page = { sort: ['time', 'id'], after: ['', ''], through: ['', ''], limit: 1 } as const;
+  const lists = (['outbox', 'inbox'] as const).flatMap((box) =>
+    listStates.map((state) => listPage(postgresNames({ schema }), { box, state, ...filters, ...page }).text),
+  );
+  const texts = [...sent.replaceAll('"public"', `"${schema}"`).split(/^(?=-- )/m), ...lists];
+  expect(texts.length).toBeGreaterThan(200);
+  expect(texts.filter((text) => Buffer.byteLength(text) > 16_000)).toEqual([]);
 });
 
 test.runIf(getsAll)('no statement of the source is missing from it', () => {
