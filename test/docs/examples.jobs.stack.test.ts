@@ -29,7 +29,7 @@ test('the jobs example compiles, and passes its own tests', async () => {
   const folder = copyOfExample();
   // Our sources need a newer library than the package's declarations do.
   await node(folder, resolve('node_modules/typescript/bin/tsc'), '--lib', 'es2024');
-  expect(await node(folder, '--test')).toContain('pass 16');
+  expect(await node(folder, '--test')).toContain('pass 17');
 });
 
 test('only the migrations can read the master login', async () => {

@@ -7,6 +7,7 @@ const Plan = z.object({
   subscriptionId: z.string().min(1).max(200),
   cents: z.int().positive(),
   card: z.string(),
+  zone: z.string().default('UTC'),
 });
 export const Subscription = Plan.extend({ active: z.boolean(), changedAt: z.iso.datetime() });
 const Renewal = Plan.extend({ startedAt: z.iso.datetime() });

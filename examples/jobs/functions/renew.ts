@@ -43,7 +43,7 @@ const charge: HandlerFor<typeof messages, 'renewal.due' | 'renewal.retry'> = asy
 
 export const handler = inboxHandler(
   {
-    'renewal.due': { schedule: ({ startedAt }) => monthly(new Date(startedAt)), handle: charge },
+    'renewal.due': { schedule: ({ startedAt, zone }) => monthly(new Date(startedAt), zone), handle: charge },
     'renewal.retry': { handle: charge },
   },
   { messages },

@@ -6,8 +6,8 @@ export function signedEvent(type: string, invoiceId: string, card = 'good') {
   return signed({ id: `${type}-${invoiceId}`, type, data: { invoiceId, cents: 500, card } });
 }
 
-export function signedChange(subscriptionId: string, active: boolean, card = 'good') {
-  const data = { subscriptionId, cents: 900, card, active, changedAt: new Date() };
+export function signedChange(subscriptionId: string, active: boolean, card = 'good', zone = 'Europe/Berlin') {
+  const data = { subscriptionId, cents: 900, card, zone, active, changedAt: new Date() };
   return signed({ id: randomUUID(), type: 'subscription.changed', data });
 }
 

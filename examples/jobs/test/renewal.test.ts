@@ -34,8 +34,8 @@ async function wait(seconds: number): Promise<number> {
   return payments.charges.size;
 }
 
-async function change(active: boolean, card?: string): Promise<void> {
-  await webhook({ ...signedChange('S1', active, card), isBase64Encoded: false }, box.context());
+async function change(active: boolean, card?: string, zone?: string): Promise<void> {
+  await webhook({ ...signedChange('S1', active, card, zone), isBase64Encoded: false }, box.context());
   await wait(1);
 }
 
@@ -49,6 +49,15 @@ test('a subscription is charged at once, and then every month until it ends', as
   );
   await change(false);
   assert.equal(await wait(90 * DAY), 3);
+});
+
+test("a subscription renews on its day in the member's zone", async () => {
+  // It is 01:00 on 1 February in Auckland. The clocks there go back in April, so 1 May comes an hour later.
+  await change(true, 'good', 'Pacific/Auckland');
+  assert.deepEqual(
+    [await wait(28 * DAY), await wait(31 * DAY), await wait(30 * DAY), await wait(3600)],
+    [2, 3, 3, 4],
+  );
 });
 
 test('a declined card is tried again after 1, 3 and 5 days, and then the subscription lapses', async () => {
