@@ -9,9 +9,9 @@ import {
 import { type Placeholders, statement } from '../driver/statement.ts';
 import { bucketOf, type Names } from '../names.ts';
 import { blocking, leased, paused, ready, unclaimed, waiting } from '../outbox/predicates.ts';
-import { FAILED, PENDING, PROCESSED } from '../sql.ts';
+import { FAILED, iso, PENDING, PROCESSED } from '../sql.ts';
 import { bucketDueFirst, retrying } from './samples.ts';
-import { age, iso, scanLimit, tried, waits } from './shared.ts';
+import { age, scanLimit, tried, waits } from './shared.ts';
 import { blockedKeys, laneState, lanesIn } from './status-parts.ts';
 
 /** When a ready outbox row became due. A replay leaves a Pending row with a lease that ended at that time. */

@@ -1,8 +1,8 @@
 import { blockedSearch } from '../../../operations/reading/status.ts';
 import type { Placeholders } from '../driver/statement.ts';
 import { paused } from '../outbox/predicates.ts';
-import { NOW_MS } from '../sql.ts';
-import { age, iso, scanLimit } from './shared.ts';
+import { iso, NOW_MS } from '../sql.ts';
+import { age, scanLimit } from './shared.ts';
 
 /** The breaker, the pause and the owners of `lane_row`. `to_jsonb` also works before the migration that adds `owners`. */
 export const laneState = `lane_row.failures, lane_row.last_error, coalesce(${paused('lane_row')}, false) AS paused,

@@ -5,8 +5,8 @@ import type { Box } from '../../../operations/responses/index.ts';
 import { type Placeholders, statement } from '../driver/statement.ts';
 import { bucketOf, type Names } from '../names.ts';
 import { waiting } from '../outbox/predicates.ts';
-import { DISCARDED, FAILED, PENDING, PROCESSED } from '../sql.ts';
-import { iso, keysWaiting, waitingUnkeyed } from './shared.ts';
+import { DISCARDED, FAILED, iso, PENDING, PROCESSED } from '../sql.ts';
+import { keysWaiting, waitingUnkeyed } from './shared.ts';
 
 type Period = Placeholders<'since' | 'until'>;
 

@@ -14,9 +14,8 @@ import {
 import { sqlState } from '../driver/connection-errors.ts';
 import { statement } from '../driver/statement.ts';
 import { hidesRows } from '../schema/check.ts';
-import { NOW_MS } from '../sql.ts';
+import { iso, NOW_MS } from '../sql.ts';
 import type { StatementRunner } from './runner.ts';
-import { iso } from './shared.ts';
 import {
   attemptTimes,
   countFailed,

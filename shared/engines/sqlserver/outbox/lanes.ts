@@ -2,6 +2,7 @@ import { defaults } from '../../../core/defaults.ts';
 import type { OnOwners, Owner } from '../../../core/owners.ts';
 import type { OutboxLanes } from '../../../outbox/store/on-engine.ts';
 import { laneSurvey } from '../../../outbox/store/rows.ts';
+import { workerCycleSql } from '../cycles.ts';
 import type { Database } from '../driver/database.ts';
 import { committed, looking, seek, taking, writing } from '../hints.ts';
 import { ownerValues, recordOwner } from '../lane-owners.ts';
@@ -155,16 +156,6 @@ function recordCycleSql(names: Names): string {
   SELECT @lane AS [lane], l.[Owners] AS [owners] FROM ${names.lanes} AS l ${committed} WHERE l.[Destination] = @lane;`;
   return `
 DECLARE @until DATETIMEOFFSET = ${later('@p2')};${eachDestination(serve)}${workerCycleSql(names, "N'outbox-relay'")}`;
-}
-
-/**
- * Notes that `worker`, a parameter or a literal, has finished a cycle. It writes at most once every ten seconds. It also
- * replaces a time in the future, which would hide a dead worker.
- */
-export function workerCycleSql(names: Names, worker: string): string {
-  return `${insertMissing(names.workers, { Worker: worker, LastCycleAtUtc: now })}
-UPDATE w SET [LastCycleAtUtc] = ${now} FROM ${names.workers} AS w ${writing}
-WHERE w.[Worker] = ${worker} AND w.[LastCycleAtUtc] NOT BETWEEN DATEADD(second, -10, ${now}) AND DATEADD(second, 10, ${now});`;
 }
 
 /** Finds due lanes and leases their buckets on SQL Server. */
