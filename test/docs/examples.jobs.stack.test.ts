@@ -27,8 +27,7 @@ async function node(cwd: string, ...args: string[]): Promise<string> {
 
 test('the jobs example compiles, and passes its own tests', async () => {
   const folder = copyOfExample();
-  // Our sources need a newer library than the package's declarations do.
-  await node(folder, resolve('node_modules/typescript/bin/tsc'), '--lib', 'es2024');
+  await node(folder, resolve('node_modules/typescript/bin/tsc'));
   expect(await node(folder, '--test')).toContain('pass 17');
 });
 

@@ -16,7 +16,7 @@ const migrations = `
   CREATE CONSTRAINT TRIGGER refuse AFTER INSERT ON orders INITIALLY DEFERRED FOR EACH ROW
     WHEN (NEW.id = 'undone' AND current_setting('application_name') LIKE 'relaybox%') EXECUTE FUNCTION refuse();`;
 const box = await testRelaybox({ url: inject('postgresUrl'), migrations });
-const prisma = await generatePrisma(7);
+const prisma = await generatePrisma();
 afterAll(() => box.close().then(prisma.remove));
 
 function project(): string {

@@ -78,7 +78,7 @@ const files = filesOf([...ORMS, ...FRAMEWORKS, ...DRIVERS, ...BROKERS, ...CDK_NA
 const copy = realpathSync(mkdtempSync(join(tmpdir(), 'relaybox-newest-')));
 try {
   copyCheckout(copy);
-  npm(copy, 'pkg', 'delete', 'scripts.prepare', 'devDependencies.node');
+  npm(copy, 'pkg', 'delete', 'scripts.prepare');
   npm(copy, 'install');
   npm(join(copy, 'test/.tools'), 'install', '--package-lock-only', '--ignore-scripts');
   npm(copy, 'run', 'tools');

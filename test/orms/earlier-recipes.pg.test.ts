@@ -16,7 +16,7 @@ const borrowing = [
   earlier('MikroORM'),
 ];
 
-describe.each([...borrowing, earlier('Prisma 6'), earlier('Prisma 7')])('$name', (library) => {
+describe.each([...borrowing, earlier('Prisma 7')])('$name', (library) => {
   const compare = comparisonOf(library, 'test/orms/recipes-0.15.0.txt');
 
   test('still writes in its transaction, and in nested ones', async () => {

@@ -1,7 +1,6 @@
 /** A sender has 64-bit ids. The handler has no schema, and stores the whole payload in a JSON column. */
 import { PrismaPg } from '@prisma/adapter-pg';
 import pg from 'pg';
-import { PrismaPg as PrismaPg6 } from 'prisma6-adapter-pg';
 import { DataSource, EntitySchema } from 'typeorm';
 import { afterAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import {
@@ -35,14 +34,11 @@ async function handled(save: (tx: PostgresTx, body: unknown) => Promise<unknown>
   return rows[0];
 }
 
-test.each([
-  [6, PrismaPg6],
-  [7, PrismaPg],
-] as const)('Prisma %i stores every digit', async (major, Adapter) => {
-  const { folder, remove } = await generatePrisma(major, 'model docs {\n  id String @id\n  body Json\n}');
+test('Prisma 7 stores every digit', async () => {
+  const { folder, remove } = await generatePrisma('model docs {\n  id String @id\n  body Json\n}');
   onTestFinished(remove);
   const { PrismaClient } = await import(`${folder}/generated/client.ts`);
-  const newClient = (pool) => new PrismaClient({ adapter: new Adapter(pool) });
+  const newClient = (pool) => new PrismaClient({ adapter: new PrismaPg(pool) });
   const save = async (tx, body) => (await prismaOn(newClient, tx)).docs.create({ data: { id: 'a', body } });
 
   expect(await handled(save)).toEqual({ id: ID, reason: null });

@@ -29,7 +29,7 @@ describe('the package, in a project without the optional peers', () => {
 
   async function compile(name: string, options: Record<string, unknown>, include = ['src']): Promise<string> {
     const config = {
-      compilerOptions: { target: 'ES2023', strict: true, types: ['node'], rootDir: 'src', ...options },
+      compilerOptions: { target: 'ES2025', strict: true, types: ['node'], rootDir: 'src', ...options },
       include,
     };
     writeFileSync(join(project, name), JSON.stringify(config));

@@ -12,7 +12,7 @@ import { exportedValues } from './exported-values.ts';
 import { emptyProject, pinned, run } from './outside.ts';
 
 const { folder, tarball, full } = inject('outside');
-const COMPILERS = ['typescript', 'typescript5'];
+const COMPILERS = ['typescript', 'typescript6'];
 
 const compilerOptions = {
   declaration: true,
@@ -22,7 +22,7 @@ const compilerOptions = {
   strict: true,
   skipLibCheck: true,
   module: 'nodenext',
-  target: 'es2024',
+  target: 'es2025',
   types: ['node'],
   allowImportingTsExtensions: true,
   experimentalDecorators: true,
@@ -31,7 +31,7 @@ const compilerOptions = {
 async function install(project: string, packages: readonly string[]): Promise<void> {
   const basics = [
     `file:${tarball}`,
-    'typescript5@npm:typescript@5.9.3',
+    'typescript6@npm:typescript@6.0.3',
     ...pinned('typescript', '@types/node', 'zod'),
   ];
   const pnpm = join(full, 'node_modules/.bin/pnpm');
@@ -58,7 +58,16 @@ describe("the manual's blocks", () => {
     await install(project, [
       ...pinned('aws-cdk-lib', 'constructs', '@aws-sdk/client-eventbridge', '@aws-sdk/client-sns'),
       ...pinned('@aws-sdk/client-secrets-manager'),
-      ...pinned('@middy/core', '@types/aws-lambda', 'hono', '@nestjs/common', 'vitest', 'pg', '@types/pg'),
+      ...pinned(
+        '@middy/core',
+        '@types/aws-lambda',
+        'hono',
+        '@hono/aws-lambda',
+        '@nestjs/common',
+        'vitest',
+        'pg',
+        '@types/pg',
+      ),
       ...pinned(
         '@mikro-orm/core',
         '@mikro-orm/postgresql',
@@ -73,7 +82,7 @@ describe("the manual's blocks", () => {
         '@opentelemetry/api',
         '@opentelemetry/context-async-hooks',
         '@opentelemetry/core',
-        '@opentelemetry/sdk-trace-base',
+        '@opentelemetry/sdk-trace',
       ),
     ]);
     linkTool(project, 'prisma');

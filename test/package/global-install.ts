@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { TestProject } from 'vitest/node';
-import { emptyProject, machineEnv, npmInstall, pinned, run } from './outside.ts';
+import { emptyProject, npmInstall, pinned, run } from './outside.ts';
 import { commitWorkingTree } from './repository.ts';
 
 declare module 'vitest' {
@@ -17,7 +17,7 @@ export default async function setup(project: TestProject): Promise<void> {
   const [bare, full] = [emptyProject(join(folder, 'bare')), emptyProject(join(folder, 'full'))];
   const basics = pinned('typescript', '@types/node', 'zod');
 
-  const fromGit = run(bare, [...npmInstall, '--allow-git=all', gitUrl, ...basics], machineEnv);
+  const fromGit = run(bare, [...npmInstall, '--allow-git=all', gitUrl, ...basics]);
   const fromTarball = run(full, [
     ...npmInstall,
     tarball,

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, inject, it } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
 import { expectMainJob, writeJob } from './main-job.ts';
-import { lambdaNode, npmInstall, run } from './outside.ts';
+import { lambdaNode, npmInstall, pinned, run } from './outside.ts';
 
 const { tarball, bare, full } = inject('outside');
 const bin = (name: string) => join(full, 'node_modules/.bin', name);
@@ -20,12 +20,6 @@ it('a CommonJS bundle runs the main job, and holds one build only', async () => 
   expect(readFileSync(join(bare, 'bundle/meta.json'), 'utf8')).not.toContain('relaybox/dist/cjs');
   // A bundle lacks the migrations' SQL files.
   await expectMainJob(bare, 'bundle/job.cjs', 'job.cjs');
-});
-
-it('a bundle keeps the warning for too old a Node', async () => {
-  writeFileSync(join(bare, 'small.mjs'), "export { messageId } from 'relaybox';");
-  const bundle = await run(bare, [bin('esbuild'), 'small.mjs', '--bundle', '--platform=node']);
-  expect(bundle).toContain('Relaybox needs Node.js');
 });
 
 it('import and require give the same classes and functions, for every entry point', async () => {
@@ -55,28 +49,22 @@ it('CommonJS starts the embedded PostgreSQL, which is an ES module', async () =>
   expect(JSON.parse(output)).toEqual([{ one: 1 }]);
 });
 
-it('jest 29 with ts-jest, TypeScript 5 and node10 resolution runs the test box', async () => {
+it('ts-jest with TypeScript 6 runs the test box', async () => {
   // Nested, to use the shared install.
-  const project = join(full, '.jest29');
+  const project = join(full, '.ts-jest');
   mkdirSync(project);
   cpSync('test/package/project/box.test.ts.txt', join(project, 'box.test.ts'));
   const compilerOptions = {
-    target: 'ES2022',
+    target: 'ES2025',
     module: 'commonjs',
-    moduleResolution: 'node10',
+    moduleResolution: 'bundler',
     strict: true,
-    esModuleInterop: true,
+    types: ['jest', 'node'],
     skipLibCheck: true,
   };
   writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
   writeFileSync(join(project, 'package.json'), JSON.stringify({ jest: { preset: 'ts-jest' } }));
-  await run(project, [
-    ...npmInstall,
-    'jest@29.7.0',
-    '@types/jest@29.5.14',
-    'ts-jest@29.4.15',
-    'typescript@5.9.3',
-  ]);
+  await run(project, [...npmInstall, ...pinned('jest', '@types/jest', 'ts-jest'), 'typescript@6.0.3']);
   const output = await run(project, ['npx', 'jest', '--json'], { SERVER_URL: inject('postgresUrl') });
   expect(JSON.parse(output)).toMatchObject({ numPassedTests: 3 });
 });
@@ -85,6 +73,6 @@ it('publint accepts the tarball', async () => {
   expect(await run(full, [bin('publint'), 'run', tarball, '--strict'])).not.toMatch(/Errors|Warnings/);
 });
 
-it('the types resolve and match the code in every resolution mode', async () => {
-  expect(await run(full, [bin('attw'), tarball])).toContain('No problems found');
+it('the types resolve and match the code under nodenext and bundler', async () => {
+  expect(await run(full, [bin('attw'), '--profile', 'node16', tarball])).toContain('No problems found');
 });

@@ -46,7 +46,7 @@ beforeAll(async () => {
     ...orms,
     ...pinned('aws-cdk-lib', 'constructs', 'esbuild'),
   ]);
-  const prisma = await generatePrisma(7);
+  const prisma = await generatePrisma();
   cpSync(join(prisma.folder, 'generated'), join(project, 'generated'), { recursive: true });
   await prisma.remove();
   linkTool(project, '@prisma/client');

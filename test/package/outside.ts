@@ -8,17 +8,18 @@ import manifest from '../../package.json' with { type: 'json' };
 const versions = {
   ...manifest.dependencies,
   ...manifest.devDependencies,
-  '@arethetypeswrong/cli': '0.18.5',
+  '@arethetypeswrong/cli': '0.18.6',
   '@swc/core': '1.16.32',
   '@swc/jest': '0.2.39',
-  '@types/jest': '30.0.0',
+  '@types/jest': '30.0.1',
   '@yarnpkg/cli-dist': '4.19.0',
-  tsx: '4.23.0',
-  jest: '30.2.0',
+  'ts-jest': '29.4.16',
+  tsx: '4.23.18',
+  jest: '30.5.2',
   npm: '12.2.3',
-  pnpm: '12.21.0',
+  pnpm: '12.32.0',
   publint: '0.3.25',
-  webpack: '5.114.4',
+  webpack: '5.114.6',
   yarn: '1.22.22',
 };
 
@@ -46,9 +47,6 @@ export const outsideEnv = {
   CDK_DISABLE_CLI_TELEMETRY: 'true',
   CDK_NOTICES: 'false',
 };
-
-/** With the machine's own Node, which may be too old to run the build. */
-export const machineEnv = { PATH: folders.join(delimiter) };
 
 export function emptyProject(folder: string): string {
   mkdirSync(folder);

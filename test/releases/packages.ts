@@ -17,7 +17,7 @@ export async function providePackages(folder: string, repository: string): Promi
   // Up to 0.6.0, a release's lock file also lists the test tools. Its build does not need them.
   const { packages: tools } = await readJson(repository, 'test/.tools/package-lock.json');
   const present = { ...tools, ...installed };
-  // The repository's own Node builds every release.
+  // Up to 0.19.0, a release installs a Node of its own. The machine's builds it instead.
   const paths = Object.keys(wanted).filter((path) => path !== '' && path !== 'node_modules/node');
   const same = paths.every((path) => wanted[path].version === present[path]?.version);
   if (same) return await symlink(join(repository, 'node_modules'), join(folder, 'node_modules'), 'junction');

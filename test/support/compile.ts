@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { resolve } from 'node:path';
 
 const flags =
-  '--ignoreConfig --noEmit --strict --skipLibCheck --module nodenext --target es2024 --types node --allowImportingTsExtensions --pretty false';
+  '--ignoreConfig --noEmit --strict --skipLibCheck --module nodenext --target es2025 --types node --allowImportingTsExtensions --pretty false';
 
 /** Type-checks a file as a user's strict project would. Returns the compiler's errors, or ''. */
 export function compile(file: string): Promise<string> {

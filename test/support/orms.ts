@@ -7,7 +7,6 @@ import { CamelCasePlugin, type Dialect, Kysely, PostgresDialect, sql } from 'kys
 import { PostgresJSDialect } from 'kysely-postgres-js';
 import pg from 'pg';
 import postgres from 'postgres';
-import { PrismaPg as PrismaPg6 } from 'prisma6-adapter-pg';
 import { DataSource, type EntityManager, EntitySchema } from 'typeorm';
 import {
   fromDrizzle,
@@ -148,11 +147,9 @@ function overPostgresJs(name: string, make: (client: postgres.Sql) => Session): 
 }
 
 /** @param folder where `generatePrisma` put the client */
-export async function prisma(major: 6 | 7, folder: string): Promise<Orm> {
+export async function prisma(folder: string): Promise<Orm> {
   const { PrismaClient } = await import(`${folder}/generated/client.ts`);
-  return overPg(`Prisma ${major}`, (pool) =>
-    onPrisma(new PrismaClient({ adapter: major === 7 ? new PrismaPg(pool) : new PrismaPg6(pool) })),
-  );
+  return overPg('Prisma 7', (pool) => onPrisma(new PrismaClient({ adapter: new PrismaPg(pool) })));
 }
 
 export const orms: readonly Orm[] = [

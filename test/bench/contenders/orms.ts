@@ -101,7 +101,7 @@ export const orms: Record<string, (bench: Bench, url: string) => Promise<OrmCont
   async Prisma(bench, url) {
     const fields = COLUMNS.map((name) => `${name} String?\n`).join('');
     const models = TABLES.map((name) => `model ${name} {\nid String @id\n${fields}}\n`);
-    const { folder, remove } = await generatePrisma(7, models.join(''));
+    const { folder, remove } = await generatePrisma(models.join(''));
     bench.defer(remove);
     const { PrismaClient } = await import(`${folder}/generated/client.ts`);
     async function work(prisma, id: string) {

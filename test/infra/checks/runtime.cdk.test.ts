@@ -4,7 +4,7 @@ import type { Relaybox } from '../../../infra/index.ts';
 import { inline as code } from '../../support/infra/inline.ts';
 import { failuresOf, problemsOf, service } from '../../support/infra/services.ts';
 
-const { NODEJS_18_X, NODEJS_20_X, NODEJS_22_X, PYTHON_3_13 } = lambda.Runtime;
+const { NODEJS_20_X, NODEJS_22_X, NODEJS_24_X, PYTHON_3_13 } = lambda.Runtime;
 
 function own(relaybox: Relaybox, id: string, runtime: lambda.Runtime): lambda.Function {
   return new lambda.Function(Stack.of(relaybox), id, { code, runtime, handler: 'index.handler' });
@@ -18,19 +18,19 @@ function refused(change: (relaybox: Relaybox) => void): string[] {
 }
 
 describe('runtime', () => {
-  test('fails for each kind of function on a Node below 22', () => {
+  test('fails for each kind of function on a Node below 24', () => {
     const found = refused((relaybox) => {
-      relaybox.addHandler('H', { messageType: 'a', function: own(relaybox, 'Handler', NODEJS_20_X) });
-      relaybox.addConsumer('C', { source: 'a', function: own(relaybox, 'Consumer', NODEJS_18_X) });
-      relaybox.grantProduce(own(relaybox, 'Api', NODEJS_20_X));
-      relaybox.grantProduce(own(relaybox, 'Aliased', NODEJS_20_X).addAlias('live'));
+      relaybox.addHandler('H', { messageType: 'a', function: own(relaybox, 'Handler', NODEJS_22_X) });
+      relaybox.addConsumer('C', { source: 'a', function: own(relaybox, 'Consumer', NODEJS_20_X) });
+      relaybox.grantProduce(own(relaybox, 'Api', NODEJS_22_X));
+      relaybox.grantProduce(own(relaybox, 'Aliased', NODEJS_22_X).addAlias('live'));
     });
     expect(found).toEqual(['Shop/Handler', 'Shop/Consumer', 'Shop/Api', 'Shop/Aliased/Aliaslive']);
   });
 
-  test('accepts Node 22, another language and an imported function', () => {
+  test('accepts Node 24, another language and an imported function', () => {
     const found = refused((relaybox) => {
-      relaybox.grantProduce(own(relaybox, 'Api', NODEJS_22_X));
+      relaybox.grantProduce(own(relaybox, 'Api', NODEJS_24_X));
       relaybox.grantProduce(own(relaybox, 'Python', PYTHON_3_13));
       relaybox.grantProduce(lambda.Function.fromFunctionName(relaybox, 'Theirs', 'theirs'));
     });

@@ -1,8 +1,8 @@
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
+import { handle } from '@hono/aws-lambda';
 import type { APIGatewayProxyEvent } from 'aws-lambda';
 import { Hono } from 'hono';
-import { handle } from 'hono/aws-lambda';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { FunctionHost } from '../../../local/processes/host.ts';
 import { type HttpTrigger, startHttpTrigger } from '../../../local/triggers/http.ts';

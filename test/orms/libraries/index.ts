@@ -10,21 +10,16 @@ import { PRISMA_MODELS, prismaLibrary } from './prisma.ts';
 import { sequelizeLibrary } from './sequelize.ts';
 import { typeOrmLibrary } from './typeorm.ts';
 
-async function generated(major: 6 | 7): Promise<Library> {
-  const { folder, remove } = await generatePrisma(major, PRISMA_MODELS);
-  afterAll(remove);
-  return await prismaLibrary(major, folder);
-}
-
 /** Every ORM of the manual. Call it at the top of a test file. */
 export async function allLibraries(): Promise<Library[]> {
-  const prismas = await Promise.all([generated(6), generated(7)]);
+  const prisma = await generatePrisma(PRISMA_MODELS);
+  afterAll(prisma.remove);
   return [
     drizzleLibrary,
     knexLibrary,
     kyselyLibrary,
     mikroOrmLibrary,
-    ...prismas,
+    await prismaLibrary(prisma.folder),
     sequelizeLibrary,
     typeOrmLibrary,
   ];

@@ -1,5 +1,4 @@
 import { PrismaPg } from '@prisma/adapter-pg';
-import { PrismaPg as PrismaPg6 } from 'prisma6-adapter-pg';
 import { onPrisma, ownPool } from '../../support/orms.ts';
 import type { Library } from '../library.ts';
 import { NEW_THING } from '../things.ts';
@@ -31,26 +30,18 @@ model things {
 }`;
 
 /** @param folder where `generatePrisma` put the client */
-export async function prismaLibrary(major: 6 | 7, folder: string): Promise<Library> {
+export async function prismaLibrary(folder: string): Promise<Library> {
   const client = `${folder}/generated/client.ts`;
   const { PrismaClient } = await import(client);
-  const [Adapter, adapterPackage] =
-    major === 7 ? [PrismaPg, '@prisma/adapter-pg'] : [PrismaPg6, 'prisma6-adapter-pg'];
-  // An error quotes the calling code. Under the name that we install it by, Prisma 6 would quote its own.
-  const errorFormat = major === 6 ? 'minimal' : 'colorless';
   return {
-    name: `Prisma ${major}`,
+    name: 'Prisma 7',
     recipe: {
       file: 'with-prisma.ts',
       write: /prisma\.orders\.create\(.*\)/,
       db: 'prisma',
-      edit: (code) =>
-        code
-          .replace("'./generated/client'", JSON.stringify(client))
-          .replace('@prisma/adapter-pg', adapterPackage)
-          .replace('{ adapter:', `{ errorFormat: '${errorFormat}', adapter:`),
+      edit: (code) => code.replace("'./generated/client'", JSON.stringify(client)),
     },
-    open: ownPool((pool) => new PrismaClient({ errorFormat, adapter: new Adapter(pool) })),
+    open: ownPool((pool) => new PrismaClient({ adapter: new PrismaPg(pool) })),
     session: onPrisma,
     async useThings(prisma) {
       const { span, seats, stay, instant, ...others } = NEW_THING;

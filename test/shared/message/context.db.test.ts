@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { context, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
-import { BasicTracerProvider } from '@opentelemetry/sdk-trace-base';
+import { TracerProvider } from '@opentelemetry/sdk-trace';
 import { afterEach, expect, test } from 'vitest';
 import { Deadline } from '../../../shared/core/deadline.ts';
 import { timeLimit, untilDeadline } from '../../../shared/core/time-limit.ts';
@@ -75,7 +75,7 @@ test('so do the tools of a separate transaction that the handler has opened', as
 });
 
 test("behind a limiter, the span of an add is in its own handler's trace", async () => {
-  trace.setGlobalTracerProvider(new BasicTracerProvider());
+  trace.setGlobalTracerProvider(new TracerProvider());
   context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
   const [limit, traces] = [limiter(), new Map<string, string | undefined>()];
   const added = await followUps('outbox', (id, tools) => {

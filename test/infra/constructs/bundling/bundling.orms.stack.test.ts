@@ -54,7 +54,7 @@ test.each([
 ])('%s adds a message from a bundle', expectToAdd);
 
 test('fromPrisma adds a message from a bundle', async () => {
-  const { folder, remove } = await generatePrisma(7);
+  const { folder, remove } = await generatePrisma();
   onTestFinished(remove);
   await expectToAdd(
     'fromPrisma',

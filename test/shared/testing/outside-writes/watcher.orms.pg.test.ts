@@ -7,9 +7,9 @@ import { testRelaybox } from '../../../../shared/testing/index.ts';
 import { orms, prisma } from '../../../support/orms.ts';
 import { generatePrisma } from '../../../support/prisma.ts';
 
-const [six, seven] = await Promise.all([generatePrisma(6), generatePrisma(7)]);
+const generated = await generatePrisma();
 const box = await testRelaybox({ url: inject('postgresUrl'), migrations: 'CREATE TABLE orders (id text)' });
-afterAll(() => Promise.all([box.close(), six.remove(), seven.remove()]));
+afterAll(() => Promise.all([box.close(), generated.remove()]));
 
 const onPg = (db) => ({
   insert: (id) => db.query('INSERT INTO orders VALUES ($1)', [id]),
@@ -26,8 +26,7 @@ const onPg = (db) => ({
 /** The guide's test runs Sequelize and MikroORM on `asPool(tx)`. */
 const libraries = [
   ...orms.filter(({ name }) => !/bare|mapper/.test(name)),
-  await prisma(6, six.folder),
-  await prisma(7, seven.folder),
+  await prisma(generated.folder),
   {
     name: 'pg',
     open(connectionString, max) {

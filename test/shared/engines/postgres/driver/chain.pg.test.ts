@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { trace } from '@opentelemetry/api';
-import { BasicTracerProvider } from '@opentelemetry/sdk-trace-base';
+import { TracerProvider } from '@opentelemetry/sdk-trace';
 import pg from 'pg';
 import { afterAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
@@ -138,7 +138,7 @@ describe('no BEGIN is sent ahead', () => {
 
   test('if an OpenTelemetry SDK is registered', async () => {
     const { proxy, job } = await worker();
-    trace.setGlobalTracerProvider(new BasicTracerProvider());
+    trace.setGlobalTracerProvider(new TracerProvider());
     onTestFinished(() => trace.disable());
     await job();
     expect(proxy.chained()).toBe(0);

@@ -7,11 +7,7 @@ import { join } from 'node:path';
 import { context, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import { PgInstrumentation } from '@opentelemetry/instrumentation-pg';
-import {
-  BasicTracerProvider,
-  InMemorySpanExporter,
-  SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-base';
+import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import pg from 'pg';
 import { afterAll, afterEach, assert, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { connect } from '../../../../../shared/engines/postgres/driver/connections.ts';
@@ -28,7 +24,7 @@ afterEach(() => closeConnections().then(() => vi.restoreAllMocks()));
 afterAll(() => db.drop());
 
 const spans = new InMemorySpanExporter();
-const provider = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(spans)] });
+const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter: spans })] });
 const hooks = { requestHook: vi.fn(), responseHook: vi.fn(), connectionHook: vi.fn() };
 const instrumentation = new PgInstrumentation({
   ...hooks,

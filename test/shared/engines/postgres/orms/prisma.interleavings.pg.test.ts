@@ -3,7 +3,6 @@ import { setImmediate } from 'node:timers/promises';
 import { PrismaPg } from '@prisma/adapter-pg';
 import * as fc from 'fast-check';
 import pg from 'pg';
-import { PrismaPg as PrismaPg6 } from 'prisma6-adapter-pg';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { closeConnections, prismaOn, withTransaction } from '../../../../../shared/lambda/postgres/index.ts';
 import { readSettings } from '../../../../../shared/lambda/settings/environment.ts';
@@ -13,8 +12,8 @@ import { generatePrisma } from '../../../../support/prisma.ts';
 import { watchWarnings } from '../../../../support/warnings.ts';
 
 const numRuns = Number(process.env['RELAYBOX_TEST_PROGRAMS'] ?? 40);
-const [db, six, seven] = await Promise.all([createMigratedDatabase(), generatePrisma(6), generatePrisma(7)]);
-afterAll(() => closeConnections().then(() => Promise.all([db.drop(), six.remove(), seven.remove()])));
+const [db, generated] = await Promise.all([createMigratedDatabase(), generatePrisma()]);
+afterAll(() => closeConnections().then(() => Promise.all([db.drop(), generated.remove()])));
 await db.pool.query('CREATE TABLE orders (id text PRIMARY KEY)');
 const settings = readSettings({ RELAYBOX_DATABASE_URL: db.url });
 
@@ -85,16 +84,13 @@ function watchStrays(): string[] {
   return strays;
 }
 
-test.each([
-  [6, PrismaPg6, six],
-  [7, PrismaPg, seven],
-])("no statement of Prisma %i reaches another message's transaction", async (major, Adapter, { folder }) => {
+test("no statement of Prisma reaches another message's transaction", async () => {
   watchWarnings();
   const strays = watchStrays();
-  const { PrismaClient } = await import(`${folder}/generated/client.ts`);
+  const { PrismaClient } = await import(`${generated.folder}/generated/client.ts`);
   const transactionOptions = { maxWait: LONG_MS, timeout: LONG_MS };
   const newClient = vi.fn(
-    (pool) => new PrismaClient({ adapter: new Adapter(pool), transactionOptions, errorFormat: 'minimal' }),
+    (pool) => new PrismaClient({ adapter: new PrismaPg(pool), transactionOptions, errorFormat: 'minimal' }),
   );
   const counts = { messages: 0, committed: 0, late: 0 };
 
@@ -160,7 +156,7 @@ test.each([
     expect(ids.filter((id) => !possible.includes(id.replace('+', '')))).toEqual([]);
   }
 
-  await fc.assert(fc.property(messages, pauses, play), { numRuns, seed: major, endOnFailure: true });
+  await fc.assert(fc.property(messages, pauses, play), { numRuns, seed: 7, endOnFailure: true });
   expect(Math.min(counts.committed, counts.late)).toBeGreaterThan(numRuns);
   expect(newClient.mock.calls.length).toBeLessThan(counts.messages / 2);
 });
