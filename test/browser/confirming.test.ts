@@ -95,7 +95,7 @@ it('spares a message that has failed again since the list showed it, or since th
   const yes = await askToDiscard(page, '3');
   await db.update('inbox', failed, { id: late });
   await yes();
-  await see(page, 'Discarded 2 messages. 2 left unchanged: The message has been requeued since you saw it');
+  await see(page, 'Discarded 2 messages. 2 left unchanged: The message has failed since you saw it');
   expect(await idsIn(DISCARDED)).toEqual(junk);
 });
 
@@ -107,10 +107,42 @@ it.each(['Discard', 'Requeue'])(
     await button(page, verb).waitFor();
     await db.update('inbox', failed);
     await button(page, verb).click();
-    await see(page, 'has failed again');
+    await see(page, 'has failed since you saw it');
     expect(await button(page, `${verb} 1 message`).count()).toBe(0);
   },
 );
+
+it.each([
+  ['its page', (id: string) => `message?id=${id}`, 'Discard'],
+  ['a list', () => 'messages?box=inbox&messageType=pay&state=due', 'Discard all matching'],
+])(
+  'spares a message that %s has shown as due, and that is due again after a repair',
+  async (_, view, name) => {
+    const [id = ''] = await add(1, {});
+    const page = await open(view(id));
+    await button(page, name).click();
+    await page.getByRole('dialog').getByLabel('Reason').fill('junk');
+    await button(page, 'Discard 1 message').waitFor();
+    await db.update('inbox', failed);
+    await ask({ command: 'requeue', ids: [id] });
+    await button(page, 'Discard 1 message').click();
+    await see(
+      page,
+      'Discarded 0 messages. 1 left unchanged: The message has been repaired since you saw it.',
+    );
+    expect(await idsIn(PENDING)).toEqual([id]);
+  },
+);
+
+it('offers no replay of a message that has been replayed behind its page', async () => {
+  const [id] = await add(1, { state: 2, processed_at_utc: daysAgo(2) });
+  const page = await open(`message?id=${id}`);
+  await button(page, 'Replay').waitFor();
+  await db.update('inbox', { replays: 1, processed_at_utc: daysAgo(1) });
+  await button(page, 'Replay').click();
+  await see(page, 'It may have been replayed already.');
+  expect(await button(page, 'Replay this message').count()).toBe(0);
+});
 
 it('promises a start after a requeue only if the type has a handler', async () => {
   for (const sentence of ['No handler seems to serve the type "pay"', 'usually within a minute']) {

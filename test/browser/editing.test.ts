@@ -94,6 +94,6 @@ it('offers no edit of a message that has failed again since its page was loaded'
   await button(page, 'Edit and requeue').waitFor();
   await db.update('outbox', failedColumns());
   await button(page, 'Edit and requeue').click();
-  await see(page, 'has failed again');
+  await see(page, 'has failed since you saw it');
   expect(await button(page, 'Requeue 1 message').count()).toBe(0);
 });

@@ -167,7 +167,7 @@ describe('a requeue after onFailed', () => {
     await ask({ command: 'requeue', ids: [id] });
     await work({ refunds: () => true });
 
-    expect((await person.yes()).stdout).toMatch(/^1 requeued, 1 refused\n.*\n.*has failed again/);
+    expect((await person.yes()).stdout).toMatch(/^1 requeued, 1 refused\n.*\n.*has failed since/);
     await work({ fulfils: true });
     expect(await effects()).toEqual(['fulfilled b', 'refunded a']);
   });

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { failuresOf } from '../../../shared/operations/requests/selection.ts';
+import { sightingsOf } from '../../../shared/operations/requests/selection.ts';
 import type { ShownMessage } from '../../../shared/operations/responses/index.ts';
 import { oneLine } from '../../../shared/operations/wording/format.ts';
 import { repairedIn } from '../../../shared/operations/wording/replaced.ts';
@@ -21,7 +21,7 @@ const EARLIER_EDIT =
 export function EditDialog({ message }: { message: ShownMessage }) {
   const { id, box, messageType } = message;
   const { about } = useApp();
-  const request: Request<'requeue'> = { command: 'requeue', ids: [id], box, seen: failuresOf([message]) };
+  const request: Request<'requeue'> = { command: 'requeue', ids: [id], box, asSeen: sightingsOf([message]) };
   const dry = useAsk({ ...request, dryRun: true });
   const shown = useAsk({ command: 'show', id, payload: true });
   const original = shown.data?.messages.find((each) => each.box === box)?.payload;

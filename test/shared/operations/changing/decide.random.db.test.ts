@@ -8,7 +8,7 @@ import { inOneChange, Selection } from '../../../../shared/operations/requests/s
 import type { Changed } from '../../../../shared/operations/responses/index.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { failedColumns, operatingOn } from '../../../support/engine/operations.ts';
-import { secondsFromNow } from '../../../support/engine/values.ts';
+import { daysAgo, secondsFromNow } from '../../../support/engine/values.ts';
 import { keyedBacklog } from './keyed-backlog.ts';
 
 const db = await engine.createDatabase();
@@ -176,5 +176,84 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
     expect(idsOf(selection.changed)).toEqual(idsOf(entries).filter((id) => !repaired.has(id)));
     const discarded = await db.rows(box, { state: State.Discarded });
     expect(idsOf(discarded)).toEqual(action.command === 'discard' ? idsOf(selection.changed) : []);
+  });
+
+  /** What workers and producers leave in a row. None of them touches the headers. */
+  const unfinished = { state: State.Pending, processed_at_utc: null, next_attempt_at_utc: null };
+  const columnsOf = {
+    due: unfinished,
+    parked: { ...unfinished, ...(box === 'outbox' && { parked: true }) },
+    scheduled: { ...unfinished, next_attempt_at_utc: secondsFromNow(3600), retry_count: 0, last_error: null },
+    retrying: {
+      ...unfinished,
+      next_attempt_at_utc: secondsFromNow(60),
+      retry_count: 2,
+      last_error: 'timeout',
+    },
+    failed: failedColumns({ next_attempt_at_utc: null }),
+  };
+  /** Each repair, with the row that it needs. */
+  const repairs = [
+    [columnsOf.failed, { command: 'requeue' }],
+    [columnsOf.failed, { command: 'requeue', payload: '{"fixed":true}' }],
+    [columnsOf.retrying, { command: 'requeue', now: true }],
+    [{ state: State.Processed, processed_at_utc: daysAgo(1) }, { command: 'replay' }],
+  ] as const;
+
+  describe.each(Object.keys(columnsOf) as (keyof typeof columnsOf)[])('of messages shown as %s', (state) => {
+    it.each([1, 2, 3, 4])(
+      'a confirmed discard loses no repair, and takes the rest: seed %i',
+      async (seed) => {
+        const random = seeded(seed);
+        const lane = box === 'outbox' ? { destination: 'orders' } : { messageType: 'order.placed' };
+        const rows = Array.from({ length: 12 }, (_, at) => ({
+          ...columnsOf[state],
+          ...(state === 'parked' && { partition_key: `k${at}` }),
+        }));
+        const blocking = failedColumns({ blocks_key: true });
+        if (state === 'parked')
+          await db.insertMany(
+            box,
+            rows.map((row) => ({ ...row, ...blocking })),
+          );
+        await db.insertMany(box, rows);
+        const { messages: shown } = await ask({ command: 'list', ...lane, state });
+        const untouched = idsOf(shown);
+        expect(untouched).toHaveLength(12);
+
+        /** Each repaired message gets back to the state in which it was shown. */
+        const repaired: string[] = [];
+        async function repair([before, request]: (typeof repairs)[number]): Promise<void> {
+          const ids = untouched.splice(Math.floor(random() * untouched.length), 1);
+          await db.update(box, before, { id: ids });
+          const [changed] = (await ask({ ...request, ids, by: 'bob', reason: 'fixed' })).changed;
+          const id = changed?.newId ?? changed?.id ?? '';
+          await db.update(box, columnsOf[state], { id });
+          repaired.push(id);
+        }
+
+        // Only the console has shown the messages before it counts them.
+        const inConsole = seed > 2;
+        const parts = seed % 2 ? [{ ids: idsOf(shown) }] : [{ all: true, ...lane, state, limit: 5 }];
+        const choice = {
+          action: { command: 'discard', ...signed } as const,
+          parts,
+          ...(inConsole && { shown }),
+        };
+        // An edit gives an outbox message a new id, which a later count would take for a new match.
+        for (const each of inConsole ? repairs.filter(([, request]) => !('payload' in request)) : [])
+          await repair(each);
+        const selection = await Selection.count(ask, choice, watch);
+        for (const each of repairs) await repair(each);
+        if (state === 'retrying')
+          await db.update(box, { retry_count: 3, last_error: 'again' }, { id: untouched });
+        await selection.change({}, watch);
+
+        expect(idsOf(selection.changed)).toEqual(untouched);
+        expect(await db.rows(box, { id: repaired, state: columnsOf[state].state })).toHaveLength(
+          repaired.length,
+        );
+      },
+    );
   });
 });

@@ -45,8 +45,8 @@ describe('a message that changed between the read and the write is left alone', 
     await inbox.claim(claimRequest());
     const before = await rowsOf('inbox_messages');
     const [running, due] = before.map(({ id }) => id);
-    await execute(pool, discardInbox(tables, { ids: [running], note: 'x', failures: '{}', takes: 'both' }));
-    await execute(pool, requeueInbox(tables, { ids: [running, due], failures: '{}', afterOnFailed: false }));
+    await execute(pool, discardInbox(tables, { ids: [running], note: 'x', revisions: '{}' }));
+    await execute(pool, requeueInbox(tables, { ids: [running, due], revisions: '{}', afterOnFailed: false }));
     expect(await rowsOf('inbox_messages')).toEqual(before);
   });
 
@@ -60,7 +60,7 @@ describe('a message that changed between the read and the write is left alone', 
     const held = await lease(20_000);
     await execute(
       pool,
-      requeueOutbox(tables, { failures: '{}', destination: 'orders', token: held?.token, ids }),
+      requeueOutbox(tables, { revisions: '{}', destination: 'orders', token: held?.token, ids }),
     );
     await execute(
       pool,
@@ -69,8 +69,7 @@ describe('a message that changed between the read and the write is left alone', 
         token: held?.token,
         ids: ids.slice(1),
         note: 'x',
-        failures: '{}',
-        takes: 'both',
+        revisions: '{}',
       }),
     );
     expect(await rowsOf('outbox_messages')).toEqual(before);
@@ -85,7 +84,7 @@ it('a command whose own lease ran out changes nothing', async () => {
   const before = await rowsOf('outbox_messages');
   await execute(
     pool,
-    requeueOutbox(tables, { failures: '{}', destination: 'orders', token: held?.token, ids: [failed] }),
+    requeueOutbox(tables, { revisions: '{}', destination: 'orders', token: held?.token, ids: [failed] }),
   );
   await execute(
     pool,
@@ -94,8 +93,7 @@ it('a command whose own lease ran out changes nothing', async () => {
       token: held?.token,
       ids: [failed],
       note: 'x',
-      failures: '{}',
-      takes: 'both',
+      revisions: '{}',
     }),
   );
   await execute(pool, releaseFollowers(tables, { destination: 'orders', token: held?.token, keys: ['k'] }));
