@@ -85,7 +85,7 @@ describe("the manual's blocks", () => {
         '@opentelemetry/sdk-trace',
       ),
     ]);
-    linkTool(project, 'prisma');
+    linkTool(project, 'prisma7', 'prisma');
     const blocks = Map.groupBy(writeSnippets(project), ([, code]) => groupOf(code));
     programs = [...blocks].map(([group, files]) => [
       ...files.map(([path]) => path),

@@ -18,7 +18,7 @@ export function withSources(code: string, checkout = '.'): string {
 export function extract(guide: string): string {
   const folder = scratchFolder();
   const page = readFileSync(`docs/guides/${guide}.md`, 'utf8');
-  if (page.includes("from 'prisma/")) linkTool(folder, 'prisma');
+  if (page.includes("from 'prisma/")) linkTool(folder, 'prisma7', 'prisma');
   const blocks = page.matchAll(/^```(?:ts|typescript)\n(?:\/\/ (\S+)\n)?(.*?)^```/gms);
   for (const [index, [, name = `${index + 1}.ts`, code = '']] of [...blocks].entries()) {
     mkdirSync(dirname(`${folder}/${name}`), { recursive: true });

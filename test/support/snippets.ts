@@ -70,7 +70,7 @@ export function compileSnippets(root: string): { blocks: number; errors: string 
   mkdirSync('.local', { recursive: true });
   const folder = mkdtempSync('.local/snippets-');
   try {
-    linkTool(folder, 'prisma');
+    linkTool(folder, 'prisma7', 'prisma');
     const { size: blocks } = writeSnippets(folder, root);
     writeTsconfig(folder);
     const tsc = resolve('node_modules/typescript/bin/tsc');

@@ -7,6 +7,7 @@ import { knexLibrary } from './knex.ts';
 import { kyselyLibrary } from './kysely.ts';
 import { mikroOrmLibrary } from './mikro-orm.ts';
 import { PRISMA_MODELS, prismaLibrary } from './prisma.ts';
+import { prisma8Library } from './prisma-8.ts';
 import { sequelizeLibrary } from './sequelize.ts';
 import { typeOrmLibrary } from './typeorm.ts';
 
@@ -20,6 +21,7 @@ export async function allLibraries(): Promise<Library[]> {
     kyselyLibrary,
     mikroOrmLibrary,
     await prismaLibrary(prisma.folder),
+    prisma8Library,
     sequelizeLibrary,
     typeOrmLibrary,
   ];

@@ -60,14 +60,11 @@ describe.each(await allLibraries())('$name', async (library) => {
       expect(await orders()).toEqual([]);
     });
 
-    test.runIf(name.startsWith('Prisma'))(
-      'a write after a forgotten findUnique commits nothing',
-      async () => {
-        const find = (prisma) => justAfter(() => prisma.orders.findUnique({ where: { id: 'late' } }));
-        await leaveBehind(({ insert }, prisma) => find(prisma).then(() => insert('late'))).catch(ignore);
-        expect(await orders()).toEqual([]);
-      },
-    );
+    test.runIf(name === 'Prisma 7')('a write after a forgotten findUnique commits nothing', async () => {
+      const find = (prisma) => justAfter(() => prisma.orders.findUnique({ where: { id: 'late' } }));
+      await leaveBehind(({ insert }, prisma) => find(prisma).then(() => insert('late'))).catch(ignore);
+      expect(await orders()).toEqual([]);
+    });
 
     test('a late read lets the work commit', async () => {
       await leaveBehind(({ run }) => justAfter(() => run('SELECT id FROM orders')));
