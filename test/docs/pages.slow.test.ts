@@ -14,7 +14,7 @@ const pages = findPaths(
     '{cli,infra,infra/constructs,local,test,shared/*}/README.md',
     'examples/{,*/}README.md',
     'test/docs/guards.md',
-    'test/simulation/README.md',
+    'test/{isolation,releases,simulation}/README.md',
   ],
   { cwd: root },
 );

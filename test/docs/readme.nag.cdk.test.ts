@@ -1,4 +1,4 @@
-/** `npm run test:newest` also runs this file, on the newest CDK and cdk-nag. */
+/** `bash .ci/run newest` also runs this file, on the newest CDK and cdk-nag. */
 import { type App, aws_lambda as lambda } from 'aws-cdk-lib';
 import { AwsSolutionsChecks } from 'cdk-nag';
 import { expect, onTestFinished, test } from 'vitest';

@@ -17,14 +17,15 @@ import { commandsIn, copyClone, saveBlocks, section } from '../support/app-page.
 
 const STEPS = ['Deploy it', 'Add your own functions'];
 /** The tests of the first tier that read cdk.json or infra/app.ts. */
-const OUR_TESTS = ['test/layers.test.ts', 'test/infra/checks/facts.context.cdk.test.ts'];
+const OUR_TESTS = ['test/layers.test.ts', 'test/infra/checks/facts.context.fast.cdk.test.ts'];
+const CONFIGURATION = ['vitest.config.ts', 'test/sqlserver/vitest.config.ts', 'test/plans'];
 const [typecheck = '', lint = '', testApp = ''] = commandsIn(section('Test them'));
 
 const clone = mkdtempSync(join(tmpdir(), 'clone-'));
 
 beforeAll(() => {
   copyClone(clone);
-  for (const path of ['.gitignore', 'vitest.config.ts', 'test/support', 'test/fixtures', ...OUR_TESTS]) {
+  for (const path of ['.gitignore', ...CONFIGURATION, 'test/support', 'test/fixtures', ...OUR_TESTS]) {
     const filter = (file: string) => file === path || !file.endsWith('.test.ts');
     cpSync(path, join(clone, path), { recursive: true, filter });
   }

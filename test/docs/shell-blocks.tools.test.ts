@@ -48,7 +48,7 @@ function paste(commands: string, shell: string, ...flags: string[]) {
 const inBash = (commands: string) => paste(commands, bash, '--norc');
 const inZsh = (commands: string) => paste(commands, zsh, ...ZSH_PROMPT);
 
-// `npm run test:slow` must pass with npm alone. `.ci/run` installs zsh.
+// The second tier must pass with npm alone. `.ci/run` installs zsh.
 describe.skipIf(!bash || !zsh)('pasted commands', () => {
   const pages = findPaths('**/*.md', { exclude: ['**/node_modules', '**/cdk.out', 'test/releases'] }).filter(
     commandsOf,

@@ -3,7 +3,7 @@ import { inject } from 'vitest';
 
 const SEED = 1;
 
-/** All cases, except in `npm run test:sqlserver`, which only has time for a few. */
+/** All cases, except on SQL Server, where only a few run unless RELAYBOX_ISOLATION is `all`. */
 export function sample<Case>(cases: readonly Case[], size: number): readonly Case[] {
   if (inject('engine') === 'postgres' || process.env['RELAYBOX_ISOLATION'] === 'all') return cases;
   const lot = (one: Case) =>

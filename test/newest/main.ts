@@ -1,6 +1,6 @@
 /**
  * Users install without our lock file. This tests a copy of the checkout on the newest versions that our ranges allow, and
- * then on Drizzle 1: `npm run test:newest`.
+ * then on Drizzle 1: `bash .ci/run newest`.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';

@@ -1,5 +1,4 @@
 /** What the manual lists under "What one connection changes", and its advice. */
-// Needs its own process.
 import knex, { type Knex } from 'knex';
 import { afterAll, expect, test } from 'vitest';
 import { asPool, withTransaction } from '../../shared/lambda/postgres/index.ts';

@@ -1,5 +1,4 @@
 /** These recipes have known faults, which show that the comparison can fail. */
-// Needs its own process.
 import { describe, expect, test } from 'vitest';
 import { comparisonOf, goodJobs, observe } from './comparison.ts';
 import { allLibraries } from './libraries/index.ts';

@@ -1,5 +1,4 @@
 /** Every ORM must pass this. It runs the same service code on the manual's recipe, and on the ORM's own pool. */
-// Needs its own process.
 import { describe, expect, test } from 'vitest';
 import { errorText } from '../../shared/core/error-text.ts';
 import type { Session } from '../support/orms.ts';

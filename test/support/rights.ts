@@ -1,4 +1,4 @@
-/** Deploys logins and SQL files to a server whose master is no superuser, as on RDS. `test:plans` repeats these tests on other versions. */
+/** Deploys logins and SQL files to a server whose master is no superuser, as on RDS. `bash .ci/run plans` repeats these tests on other versions. */
 import pg from 'pg';
 import { afterAll, beforeEach, expect, onTestFinished, vi } from 'vitest';
 import type { TableNames } from '../../shared/core/tables.ts';

@@ -2,9 +2,14 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 
+/** Installs the packages of a folder, unless they are there. */
+export function installTools(folder = 'test/.tools'): void {
+  execFileSync(process.execPath, ['test/.tools/install.ts', folder]);
+}
+
 /** The folder of a package in `test/.tools`, which is installed if needed. So no test of the first tier may use one. */
 export function toolPath(name: string): string {
-  execFileSync(process.execPath, ['test/.tools/install.ts']);
+  installTools();
   return resolve('test/.tools/node_modules', name);
 }
 

@@ -1,5 +1,5 @@
 // The times in test/simulation/README.md, with the default settings. They span minutes, so the clock is simulated and the
-// store is the in-memory one. test/faults/relay.db.test.ts has the same situations on a real database.
+// store is the in-memory one. test/faults/relay.fast.db.test.ts has the same situations on a real database.
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Deadline } from '../../../shared/core/deadline.ts';
 import { silent } from '../../../shared/core/telemetry.ts';

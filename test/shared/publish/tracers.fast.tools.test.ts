@@ -1,4 +1,4 @@
-/** A middleware makes the changes here. `npm run test:tracers` runs the vendors' own libraries. */
+/** A middleware makes the changes here. The suite `tracers` runs the vendors' own libraries. */
 import type { PutEventsCommandInput } from '@aws-sdk/client-eventbridge';
 import type { PublishBatchCommandInput } from '@aws-sdk/client-sns';
 import type { SendMessageBatchCommandInput, SQSClient } from '@aws-sdk/client-sqs';

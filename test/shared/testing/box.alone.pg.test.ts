@@ -74,7 +74,7 @@ describe.each([
     const failure = {
       outcome: 'failed',
       reason: 'Error: Attempt 5 for a',
-      stack: expect.stringContaining('box.pg.test.ts'),
+      stack: expect.stringContaining('box.alone.pg.test.ts'),
     };
     expect(
       await box.deliver(handler, 'placed', { n: '1' }, { attempt: 5, headers: { tenant: 'a' } }),

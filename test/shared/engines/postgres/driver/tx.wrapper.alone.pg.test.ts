@@ -1,4 +1,3 @@
-// Needs its own process.
 import pg from 'pg';
 import { expect, inject, onTestFinished, test, vi } from 'vitest';
 import { inboxHandler } from '../../../../../shared/lambda/postgres/index.ts';

@@ -130,7 +130,7 @@ describe('the history of a message', () => {
         attempt,
         at: expect.stringMatching(/^\d{4}-.*Z$/),
         reason: `Error: try ${attempt}`,
-        stack: expect.stringMatching(/chargeCard .*outage\.db\.test\.ts:\d+/),
+        stack: expect.stringMatching(/chargeCard .*outage\.fast\.db\.test\.ts:\d+/),
       })),
     );
   });

@@ -1,0 +1,5 @@
+import { installTools } from './tools.ts';
+
+export default function setup(): void {
+  installTools();
+}

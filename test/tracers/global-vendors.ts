@@ -1,0 +1,5 @@
+import { installTools } from '../support/tools.ts';
+
+export default function setup(): void {
+  installTools('test/tracers/.vendors');
+}
