@@ -14,7 +14,8 @@ export interface ExampleOptions {
   readonly functions?: Readonly<Record<string, Partial<FunctionSpec>>>;
 }
 
-const path = (file: string) => fileURLToPath(new URL(`../${file}`, import.meta.url));
+/** The example runs from a clone's sources, also when this file runs from `dist`. */
+const path = (file: string) => fileURLToPath(new URL(file, import.meta.resolve('relaybox/package.json')));
 
 /** The SQL file with the example's own tables. */
 export const exampleTables = (engine: EngineName) =>

@@ -7,6 +7,15 @@ import { closeNow, listenOnLoopback } from '../../local/http.ts';
 import { local } from '../support/local.ts';
 
 describe('npm run local: the whole system on this machine', () => {
+  it("starts the example from a clone's build too", async () => {
+    const { child, ended, says } = local(['--port', '0'], undefined, 'dist/cli/main.js');
+    const [, url = ''] = await says(/curl -s (\S+) -d/);
+    await fetch(url, { method: 'POST', body: '{"customer":"ada","item":"lamp","amountCents":1200}' });
+    await says(/email-on-order-placed +order\.placed \S+ handled/);
+    child.kill('SIGINT');
+    expect(await ended).toBe(0);
+  });
+
   it('an order placed over HTTP becomes an invoice and an email, and the way can be read', async () => {
     const { child, ended, says, output } = local(['--port', '0']);
     const [, databaseUrl = ''] = await says(/database +(postgres:\S+)/);
