@@ -161,16 +161,29 @@ it('says that nothing is held up once the search has found no other message', as
   expect(await page.textContent('main')).toContain('1 message. Nothing is held up.');
 });
 
-it("only offers to search for a message's own id", async () => {
+it("shows the failed payment whose order's UUID is also a job's own id", async () => {
   const id = randomUUID();
   await db.insert('inbox', { external_message_id: id, state: 2, processed_at_utc: daysAgo(0) });
   await db.insert('outbox', failedColumns({ payload: JSON.stringify({ id }) }));
-  const { page, commands } = await watching(id);
+  const { page } = await watching(id);
   await lookUp(page, id);
-  await see(page, 'Nothing is held up');
-  expect(commands).toEqual(['trace']);
-  await link(page, 'Search for this text').click();
   await see(page, 'the queue refused it');
+  expect(await page.textContent('main')).not.toContain('Nothing is held up');
+});
+
+it("searches a long history for a followed message's id only on request", async () => {
+  const id = await db.insert('inbox', { state: 2, processed_at_utc: daysAgo(0) });
+  const page = await browser.newPage();
+  let searches = 0;
+  await page.route('**/requests', async (route) => {
+    if (!isSearch(route.request().postDataJSON()) || ++searches > 1) return route.continue();
+    const response = await route.fetch({ headers: await route.request().allHeaders() });
+    await route.fulfill({ response, json: { ...(await response.json()), next: 'more' } });
+  });
+  await page.goto(`${running.url}#trace?id=${id}`);
+  await see(page, 'Nothing is held up');
+  await button(page, 'Search further').waitFor();
+  expect(searches).toBe(1);
 });
 
 it('goes on with a search by itself after an outage', async () => {

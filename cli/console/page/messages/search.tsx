@@ -57,9 +57,11 @@ interface Place {
 export function Matches({ search, noun, ...place }: Place & { search: SearchState; noun: string }) {
   const { messages, page, running, error, stop, goOn } = search;
   const complete = page?.next === null;
-  const title = running
-    ? `Searching… ${amount(messages.length)} so far`
-    : plural({ count: messages.length, more: !complete }, noun);
+  const found =
+    messages.length > 0 || complete
+      ? plural({ count: messages.length, more: !complete }, noun)
+      : `No ${noun} so far`;
+  const title = running ? `Searching… ${amount(messages.length)} so far` : found;
   const toggle = (
     <button type="button" onClick={running ? stop : goOn}>
       {running ? 'Stop' : 'Search further'}

@@ -46,7 +46,11 @@ function progressFor(key: string, since: string | undefined, last: Progress | un
   return { ...fresh, from, askedAt, messages, wanted: messages.length + BATCH };
 }
 
-/** Sends one bounded request after another, for as long as the view is open. It goes on after an outage. */
+/**
+ * Sends one bounded request after another, for as long as the view is open. It goes on after an outage.
+ * @param id undefined if the operator has followed a link, and has not asked for a search. That one stops once it has
+ * covered the unfinished and Failed messages, because a day of history can have millions of payloads.
+ */
 export function useSearch(
   request: Request<'find'> & Pick<Progress, 'since'>,
   id: string | undefined,
@@ -73,7 +77,8 @@ export function useSearch(
       try {
         const next = await ask({ ...request, ...bounds }, isRetry);
         const all = newestFirst([...messages, ...next.messages]);
-        if (current) update({ page: next, messages: all, error: undefined });
+        const isEnough = !id && !since && next.searchedTo !== null && !page?.searchedTo;
+        if (current) update({ page: next, messages: all, error: undefined, ...(isEnough && { wanted: 0 }) });
       } catch (failure) {
         if (current) update({ error: failure as Error });
       }

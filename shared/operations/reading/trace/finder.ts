@@ -1,9 +1,10 @@
 import { names } from '../../../message/envelope/names.ts';
 import { isUuid } from '../../../message/id.ts';
+import { jobSource, OWN_SOURCE } from '../../../message/job-key.ts';
 import type { Clues, Operations, Stretch } from '../../port/port.ts';
 import type { Row } from '../../port/rows.ts';
 import type { ArchiveAccess, Box, ListedMessage, SearchStop } from '../../responses/index.ts';
-import { listed } from '../list.ts';
+import { laneOf, listed } from '../list.ts';
 import { jsonOf } from '../show.ts';
 
 /** The most messages in one trace. */
@@ -11,6 +12,8 @@ export const MAX_MESSAGES = 100;
 /** Each external id is looked up in each source, so both are limited. */
 const MAX_SOURCES = 20;
 const MAX_EXTERNAL_IDS = 10;
+/** Of one type and key: enough for a waiting job, the one ahead of it, and the last that has ended. */
+const NEWEST_JOBS = 3;
 
 const boxes = ['outbox', 'inbox'] as const;
 /**
@@ -65,6 +68,19 @@ export class Finder {
     }
   }
 
+  /** Looks each text up as the `jobKey` of each type. It leaves room in the trace for the Failed messages of a search. */
+  async byJobKeys(texts: readonly string[]): Promise<void> {
+    const lanes = await this.#store.lanes('inbox');
+    const types = new Map(lanes.map((row) => [JSON.stringify(laneOf('inbox', row)), row]));
+    const keys = [...types.values()].flatMap((row) => {
+      const [consumer, source] = [row.text('consumer'), jobSource(row.text('message_type'))];
+      return texts.map((partitionKey) => ({ consumer, source, partitionKey }));
+    });
+    const jobs = await this.#store.newestJobs(keys, NEWEST_JOBS);
+    this.overflowed ||= jobs.length > MAX_MESSAGES / 2;
+    for (const job of jobs.slice(0, MAX_MESSAGES / 2)) await this.#load('inbox', job.text('id'), true);
+  }
+
   /** Adds the archived outbox rows of the inbox rows found so far. */
   async archived(): Promise<void> {
     const ids = this.all
@@ -77,7 +93,7 @@ export class Finder {
   async search(clues: Clues): Promise<void> {
     const query = { ...clues, rows: this.#rows, most: MAX_MESSAGES + MAX_SOURCES };
     const hits = new Map<string, { box: Box; id: string; exact: boolean }>();
-    const sources = new Set<string>();
+    const sources = new Set([OWN_SOURCE]);
     const cut: { stretch: Stretch; row: Row }[] = [];
     for (const stretch of stretches) {
       for (const box of boxes) {

@@ -148,7 +148,7 @@ describe('a statement for SQL Server', () => {
     expect(ordered.length).toBeGreaterThan(20);
     for (const { by, hint, rest } of ordered) {
       expect(hint, `${by}: ${rest}`).toMatch(/INDEX\(|FORCESEEK\(/);
-      if (hint.includes('_jobs]')) expect(by).toBe('relaybox_inbox_get');
+      if (hint.includes('_jobs]')) expect(['relaybox_inbox_get', 'trace']).toContain(by);
     }
   });
 

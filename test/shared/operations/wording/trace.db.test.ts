@@ -10,7 +10,7 @@ const { ask, row } = operatingOn(db);
 
 async function textOf(id) {
   const trace = await ask({ command: 'trace', id });
-  return [summary(trace), ...notes(trace)].join(' ');
+  return [summary(trace, false), ...notes(trace)].join(' ');
 }
 
 it('a trace says that a message has left the service, until each published one has an inbox row', async () => {
