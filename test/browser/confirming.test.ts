@@ -144,6 +144,34 @@ it('offers no replay of a message that has been replayed behind its page', async
   expect(await button(page, 'Replay this message').count()).toBe(0);
 });
 
+it("asks for a reason that is only spaces, and shows a discard's reason apart from the error", async () => {
+  const [id] = await add(1, failed);
+  const page = await open(`message?id=${id}`);
+  await button(page, 'Discard').click();
+  const reason = page.getByRole('dialog').getByLabel('Reason');
+  await reason.pressSequentially('  ');
+  await button(page, 'Discard 1 message').click();
+  await page.locator('[name="reason"]:invalid:focus').waitFor();
+  await reason.fill('test order');
+  await button(page, 'Discard 1 message').click();
+  const textOf = (title: string) => page.locator('.card', { hasText: title }).locator('pre').textContent();
+  expect(await textOf('Why it was discarded')).toBe('Discarded by bob: test order');
+  expect(await textOf('What went wrong')).toBe('the queue refused it');
+  await inspect(page);
+});
+
+it('discards all matching messages of a correlation id, whatever their types', async () => {
+  const leaving = [
+    ...(await add(1, { correlation_id: 'gym-7' })),
+    ...(await add(1, { correlation_id: 'gym-7', message_type: 'remind' })),
+  ];
+  await add(1, { correlation_id: 'gym-8' });
+  const page = await open('messages?box=inbox&correlationId=gym-7&state=pending');
+  await (await askToDiscard(page, '2'))();
+  await see(page, 'Discarded 2 messages.');
+  expect(await idsIn(DISCARDED)).toEqual(leaving.sort());
+});
+
 it('promises a start after a requeue only if the type has a handler', async () => {
   for (const sentence of ['No handler seems to serve the type "pay"', 'usually within a minute']) {
     await add(2, failed);
@@ -270,7 +298,7 @@ it('lists and discards a group with a long reason and emoji, and then lists it a
 
 it('says how to change all matches of a filter that names no lane', async () => {
   await add(2, failed);
-  await see(await open('messages?box=inbox&state=failed&error=refused'), 'choose a destination or a type');
+  await see(await open('messages?box=inbox&state=failed&error=refused'), 'choose a destination, a type or');
 });
 
 it('counts the old messages of every page, and requeues them only if you include them', async () => {

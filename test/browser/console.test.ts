@@ -204,6 +204,9 @@ it('offers no changes in read-only mode, and says when the console has ended', a
   const page = await open('failed', own);
   await see(page, 'the queue refused it');
   expect(await page.getByRole('button').allTextContents()).toEqual(['Refresh', 'Apply']);
+  await page.evaluate(() => location.assign('#messages?box=outbox&state=failed'));
+  await page.locator('.messages .pick').waitFor();
+  expect(await page.locator('.messages').getByRole('checkbox').count()).toBe(0);
   await own.stop();
   await button(page, 'Refresh').click();
   await see(page, 'The console has stopped.');

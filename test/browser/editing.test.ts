@@ -47,7 +47,8 @@ it('keeps a refused edit, sends it with consent, and links to its new id', async
   const id = await row(failedColumns({ created_at_utc: daysAgo(40) }));
   const page = await editing(id, '{"fixed":42}');
   await confirm(page);
-  await page.getByRole('alert').nth(1).waitFor();
+  await page.locator('label:has([name="by"]) + [role="alert"]').waitFor();
+  expect(await page.getByRole('alert').allTextContents()).toEqual([expect.stringContaining('older than')]);
   expect((await outboxRow(id)).state).toBe(3);
   expect(await page.getByRole('dialog').textContent()).not.toContain('--');
   await inspect(page);
@@ -70,6 +71,19 @@ it('keeps an edit through Escape and Back, and drops it at Cancel', async () => 
   expect(await editor(page).inputValue()).toBe('{"fixed":42}');
   await button(page, 'Cancel').click();
   await page.getByRole('dialog').waitFor({ state: 'detached' });
+});
+
+it('asks before a reload drops an edit', async () => {
+  const page = await editing(await row(failedColumns()), '{"fixed":42}');
+  // The browser asks only after the operator has used the page.
+  await editor(page).click();
+  const asked = page.waitForEvent('dialog');
+  await page.evaluate(() => void setTimeout(() => location.reload()));
+  await (await asked).dismiss();
+  expect(await editor(page).inputValue()).toBe('{"fixed":42}');
+  await button(page, 'Cancel').click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  await page.reload();
 });
 
 it.each(['inbox', 'outbox'] as const)('knows your own edit in the %s after a lost answer', async (box) => {

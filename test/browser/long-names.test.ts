@@ -18,6 +18,7 @@ for (const message_type of types) {
   await db.insert('inbox', { ...columns, next_attempt_at_utc: secondsFromNow(7200) });
   await db.insert('outbox', failedColumns({ message_type, partition_key: message_type }));
 }
+await db.insert('inbox', { message_type: 'subscription.renewal.reminder_requested' });
 const running = await startConsoleProcess(['--url', db.url]);
 const browser = await watchedBrowser();
 afterAll(async () => {
@@ -53,4 +54,23 @@ it.each([
   expect(names.join()).toMatch(/….*Rejected/);
   await page.setViewportSize({ width: 375, height: 812 });
   await inspect(page);
+});
+
+it.each([
+  ['overview', '.lanes tbody th a'],
+  ['messages?box=inbox&state=failed', '.pick a'],
+])('%s wraps a name only between its words', async (view, selector) => {
+  const { page } = await open(view);
+  const brokenWords = await page.locator(selector).evaluateAll((links) =>
+    links
+      .flatMap((link) => [...link.childNodes])
+      .filter((node) => {
+        const range = document.createRange();
+        range.selectNode(node);
+        return node instanceof Text && range.getClientRects().length > 1;
+      })
+      .map(({ textContent }) => textContent),
+  );
+  expect(await page.locator(selector).count()).toBeGreaterThan(2);
+  expect(brokenWords).toEqual([]);
 });

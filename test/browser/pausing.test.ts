@@ -117,3 +117,14 @@ it('refuses a name that would stop nothing, and takes a consent only for that na
   await confirm(page, 'Pause');
   await see(page, 'Paused email.send until you resume it.');
 });
+
+it('stops saying that a lane is paused once a colleague has resumed it', async () => {
+  await db.insert('outbox', { destination: 'orders' });
+  const page = await pausingByName('orders');
+  await confirm(page, 'Pause');
+  await button(page, 'Resume orders').waitFor();
+  expect(await page.getByRole('status').textContent()).toBe('Paused orders until you resume it.');
+  await ask({ command: 'resume', destination: 'orders', by: 'ada', takeOver: true });
+  await button(page, 'Refresh').click();
+  await page.getByText('until you resume it').waitFor({ state: 'detached' });
+});

@@ -13,6 +13,7 @@ describe('invalid usage', () => {
     [['discard', 'x'], '--reason'],
     [['requeue'], 'needs a list of ids, --group or --all. With --all, add'],
     [['requeue', '--all', '--url', unreachable], 'needs a list of ids, --group or --all. With --all, add'],
+    [['pause', '--type', 'a', '--reason', ' ', '--url', unreachable], '--reason is empty'],
     [['pause', '--reason', 'x', '--url', unreachable], 'Specify one lane'],
     [['pause', '--destination', 'x', '--reason', 'y', '--for', 'ever'], 'a duration like'],
     [['failed', '--until', '2026-02-31'], 'a date that exists'],

@@ -21,6 +21,8 @@ export function useConsents(foreseen = '') {
     /** The fields to add to the request. */
     ticked,
     isOffered: offered.length > 0,
+    /** The foreseen refusal, until a request meets it. The dialog then shows it as its error. */
+    warning: refusals.includes(foreseen) ? undefined : foreseen,
     boxes: offered.map(({ field, label }) => (
       <Consent
         key={field}

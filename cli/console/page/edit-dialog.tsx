@@ -26,7 +26,7 @@ export function EditDialog({ message }: { message: ShownMessage }) {
   const shown = useAsk({ command: 'show', id, payload: true });
   const original = shown.data?.messages.find((each) => each.box === box)?.payload;
   const foreseen = dry.data?.refused[0]?.reason;
-  const { ticked, isOffered, boxes, offer } = useConsents(foreseen);
+  const { ticked, isOffered, warning, boxes, offer } = useConsents(foreseen);
   const isReady = dry.data !== undefined && original !== undefined && (!foreseen || isOffered);
   const [isEdited, setEdited] = useState(false);
   /** The payloads of the requests that got no answer, and may have been applied all the same. */
@@ -84,7 +84,7 @@ export function EditDialog({ message }: { message: ShownMessage }) {
       )}
       <Reason required />
       {!dry.data && !dry.error && <p class="muted">Checking the message…</p>}
-      <Alert text={dry.error ?? shown.error ?? foreseen} />
+      <Alert text={dry.error ?? shown.error ?? warning} />
       {boxes}
     </Dialog>
   );

@@ -1,7 +1,7 @@
 import type { LaneName } from '../../../../shared/operations/responses/index.ts';
 import { earlier, type Figures, overTime } from '../../../../shared/operations/wording/traffic.ts';
 import { nameOf } from '../lane-state.tsx';
-import { Card, Table, useFirst } from '../parts.tsx';
+import { Card, Name, Table, useFirst } from '../parts.tsx';
 import { href, type Params } from '../route.ts';
 import { countText, timeText } from './charts.tsx';
 import { type History, lanesIn, trendOf } from './history.ts';
@@ -22,7 +22,9 @@ export function LaneTable({ history, params }: { history: History; params: Param
   );
   const columns = {
     [inbox ? 'Message type' : 'Destination']: ({ lane }: LaneFigures) => (
-      <a href={href('traffic', { ...params, ...lane })}>{nameOf(lane)}</a>
+      <a href={href('traffic', { ...params, ...lane })}>
+        <Name text={nameOf(lane)} />
+      </a>
     ),
     [inbox ? 'Handled' : 'Published']: ({ lane }: LaneFigures) => (
       <Spark figure="processed" {...trendOf(history, lane)} />
