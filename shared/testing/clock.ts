@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import type { Clock } from '../inbox/timers/clock.ts';
+import type { Clock } from '../inbox/schedules/clock.ts';
 
 /** A test runner's fake timers replace `Date` and the global `performance`, but not this one. */
 function realNow(): number {

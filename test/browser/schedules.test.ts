@@ -1,6 +1,6 @@
 import { afterAll, expect, it } from 'vitest';
-import { timerRow } from '../../shared/inbox/timers/rows.ts';
-import { FIXED_KEY } from '../../shared/message/schedule.ts';
+import { jobRow } from '../../shared/inbox/schedules/moves.ts';
+import { FIXED_KEY, scheduleType } from '../../shared/message/schedule.ts';
 import { startConsoleProcess } from '../support/console.ts';
 import { engine } from '../support/engine/engine.ts';
 import { limits } from '../support/inbox-rows.ts';
@@ -15,9 +15,9 @@ afterAll(async () => {
 });
 
 it("shows a schedule under its handler's type, warns before it ends it, and runs it now", async () => {
-  const timer = timerRow({ consumer: '', messageType: 'cleanup.due', jobKey: FIXED_KEY }, '{}');
+  const schedule = jobRow('', scheduleType('cleanup.due'), FIXED_KEY);
   const transaction = await db.inbox.begin({ ...limits, internal: true });
-  await db.inbox.add(transaction, [{ ...timer, delaySeconds: 86_400 }]);
+  await db.inbox.add(transaction, [{ ...schedule, delaySeconds: 86_400 }]);
   await transaction.commit();
   const page = await browser.newPage();
   await page.goto(running.url.href);

@@ -19,14 +19,16 @@ test.each(seeds)('every claim, cancel, status and run agrees with the ledger (se
 
 // These check the ledger itself, so one engine is enough.
 test.runIf(engine.name === 'postgres').each([
-  ['add', 'postpones each job', 'IF r."keepsTime" AND', 'IF false AND'],
-  ['cancel', 'spares a claimed timer', 'IF starts_with(each_source, timers) AND', 'IF false AND'],
-  ['get', "names a key's oldest job", 'ORDER BY m.sequence DESC', 'ORDER BY m.sequence'],
-])('the ledger notices if %s %s', async (method, _, right, wrong) => {
+  ['inbox_add', 'postpones each job', 'WHEN m."keepsTime" THEN', 'WHEN false THEN'],
+  ['inbox_cancel', 'spares a claimed schedule', 'THEN replayed IS NULL', 'THEN replayed IS NULL AND i.state = 0'],
+  ['inbox_get', "names a key's oldest job", 'ORDER BY m.sequence DESC', 'ORDER BY m.sequence'],
+  ['schedule_save', 'forgets a time that has come', 'WHEN owes THEN i.headers', 'WHEN false THEN i.headers'],
+  ['schedule_save', 'hides from the worker', 'sequence = sequences[m.n + 1],', ''],
+])('the ledger notices if relaybox_%s %s', async (routine, _, right, wrong) => {
   const broken = await engine.createDatabase();
   onTestFinished(() => broken.drop());
   const sql = (text: string) => broken.sql({ postgres: text, sqlserver: '' });
-  const [{ code }] = await sql(`SELECT pg_get_functiondef('relaybox_inbox_${method}'::regproc) AS code`);
+  const [{ code }] = await sql(`SELECT pg_get_functiondef('relaybox_${routine}'::regproc) AS code`);
   expect(code).toContain(right);
   await sql(String(code).replace(right, wrong));
 

@@ -9,7 +9,7 @@ import { withSources } from '../support/guides.ts';
 import { local } from '../support/local.ts';
 import { scratchFolder } from '../support/scratch.ts';
 
-test('schedules run on the laptop, at once after requeue --now, and the terminal names no timer', async () => {
+test('schedules run on the laptop, at once after requeue --now, and the terminal names no reserved type', async () => {
   const folder = scratchFolder();
   cpSync('examples/jobs', folder, { recursive: true });
   for (const file of globSync(`${folder}/**/*.ts`))

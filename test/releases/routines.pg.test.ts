@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type pg from 'pg';
 import { afterAll, describe, expect, inject, test } from 'vitest';
 import { codeOf } from '../../shared/engines/common/migration/routine-files.ts';
-import { routines } from '../../shared/engines/common/routines.ts';
+import { allRoutines } from '../../shared/engines/common/routines.ts';
 import { migrate, migrationSql, postgresNames } from '../../shared/engines/postgres/index.ts';
 import { asAdmin } from '../support/database.ts';
 import { runScript } from '../support/script.ts';
@@ -11,7 +11,7 @@ import { useDatabase } from './support/checks.ts';
 import { restoreSchema } from './support/dump.ts';
 
 const names = postgresNames();
-const routineNames = Object.values(routines);
+const routineNames = allRoutines;
 const [owner, producer, anonymous] = ['owner', 'producer', 'anonymous'].map((role) => `${role}_${randomUUID().slice(0, 8)}`);
 const onServer = (sql: string) => asAdmin(inject('postgresUrl'), (admin) => admin.query(sql));
 await onServer(`CREATE ROLE ${owner} ROLE CURRENT_USER; CREATE ROLE ${producer}; CREATE ROLE ${anonymous}`);

@@ -1,6 +1,7 @@
-/** What the inbox's procedures do besides the tests of both engines: older callers, timers, and isolation levels. */
+/** What the inbox's procedures do besides the tests of both engines: older callers and isolation levels. */
 import { randomUUID } from 'node:crypto';
 import { expect, it, onTestFinished } from 'vitest';
+import { defaults } from '../../shared/core/defaults.ts';
 import type { SqlExecutor } from '../../shared/core/executor.ts';
 import {
   addRows,
@@ -10,10 +11,10 @@ import {
 } from '../../shared/engines/sqlserver/inbox/add.ts';
 import { toJson } from '../../shared/engines/sqlserver/inbox/ingest.ts';
 import { sqlServerInboxStore } from '../../shared/engines/sqlserver/inbox/store.ts';
-import { type JobKey, timerKeyOf } from '../../shared/inbox/store/new-row.ts';
+import { type JobKey, scheduleKeyOf } from '../../shared/inbox/store/new-row.ts';
 import type { ClaimedInboxMessage, NewInboxRow } from '../../shared/inbox/store/store.ts';
 import { JOB_SOURCE_PREFIX, jobSource } from '../../shared/message/job-key.ts';
-import { timerHeaders } from '../../shared/message/schedule.ts';
+import { scheduleHeaders } from '../../shared/message/schedule.ts';
 import { inTransaction } from '../../shared/transaction/in-transaction.ts';
 import { claimRequest, inboxRow, limits } from '../support/inbox-rows.ts';
 import { onSqlServer } from './support/server.ts';
@@ -60,14 +61,11 @@ onSqlServer("the inbox's procedures", (fixture) => {
     return (await fixture().rows(text, [source])).map((row) => row['value']);
   }
 
-  it('answer release 0.18.0 with ids, and cancel its jobKey', async () => {
-    const [key, ifDiffers, ifOtherType] = [newKey(), randomUUID(), randomUUID()];
-    const job = { ...toJson(jobOf(key), 0), ifDiffers, ifOtherType };
-    expect(await call('add', [job], ', @jobs = 1')).toEqual([{ id: job.id }]);
-    expect(await call('add', [job], '')).toEqual([]);
-    expect(await call('add', [{ ...job, payload: '2' }], ', @delayed = 1')).toEqual([{ id: ifDiffers }]);
-    expect(await call('add', [{ ...job, messageType: 'other' }], '')).toEqual([{ id: ifOtherType }]);
-    expect(await call('cancel', key, ', @jobs = 1')).toEqual([{ outcome: 'cancelled' }]);
+  it('refuse a request without a version, and write nothing', async () => {
+    const key = newKey();
+    for (const [procedure, request] of Object.entries({ add: [toJson(jobOf(key), 0)], cancel: key }))
+      await expect(call(procedure, request, '')).rejects.toThrow('Deploy 0.19.0 or later');
+    expect(await stored(key)).toEqual([]);
   });
 
   it('write nothing for a version that they do not know', async () => {
@@ -92,31 +90,40 @@ onSqlServer("the inbox's procedures", (fixture) => {
     expect(await stored(key)).toEqual([run.externalMessageId, waiting.externalMessageId]);
   });
 
-  it("hand a timer's progress on to the one that replaces it", async () => {
-    const timer = timerKeyOf(newKey());
-    const headers = { [timerHeaders.progress]: '{"owedAfter":1}' };
-    await add(jobOf(timer, { headers }));
-    await add(jobOf(timer));
-    expect(await stored(timer, 'Headers')).toEqual([JSON.stringify(headers)]);
+  it('save a schedule in place, and answer 0.19.0 without its id', async () => {
+    const key = scheduleKeyOf(newKey());
+    const first = jobOf(key, { headers: { [scheduleHeaders.progress]: '{"after":1}' } });
+    await add(first);
+    const save = (more: object) => call('add', [{ ...toJson(jobOf(key), 0), ...more }], ', @version = 2');
+    expect(await save({ ids: true })).toEqual([{ outcome: first.externalMessageId }]);
+    expect(await save({})).toEqual([{ outcome: 'added' }]);
+    expect(await stored(key, 'Headers')).toEqual([JSON.stringify(first.headers)]);
   });
 
-  it('cancel a run and its timer in one call', async () => {
+  it('cancel a run and its schedule in one call', async () => {
     const key = newKey();
     const sendAt = '2100-01-01T00:00:00.000Z';
-    await add(jobOf(key), jobOf(timerKeyOf(key), { sendAt }));
+    await add(jobOf(key), jobOf(scheduleKeyOf(key), { sendAt }));
     const read = (): Promise<unknown[]> =>
-      committed((tx) => readStatuses(tx, fixture().names, [key, timerKeyOf(key)]));
+      committed((tx) => readStatuses(tx, fixture().names, [key, scheduleKeyOf(key)]));
     expect(await read()).toMatchObject([{ state: 'waiting' }, { nextAt: Date.parse(sendAt) }]);
     expect([await cancel(key), await read()]).toEqual(['cancelled', [null, null]]);
   });
 
-  it('skip the successor of a claimed timer that a cancel has ended', async () => {
-    const key = newKey();
-    const timer = timerKeyOf(key);
-    await add(jobOf(timer));
-    await claim(timer);
-    expect(await cancel(key)).toBe('too-late');
-    expect(await add(jobOf(key), jobOf(timer, { job: 'yields' }))).toEqual([true, false]);
+  it.each([
+    ['store its successor', false, true],
+    ['skip its successor after a save', true, false],
+  ])('let a worker of 0.19.0 go on, and %s', async (_, isSaved, hasSuccessor) => {
+    const key = scheduleKeyOf(newKey());
+    const schedule = () => jobOf(key, { maxRetries: defaults.unlimitedRetries });
+    await add(schedule());
+    await claim(key);
+    if (isSaved) await add(schedule());
+    const successor = { ...toJson(schedule(), 0), job: 'yields' };
+    expect(await call('add', [successor], ', @version = 2')).toEqual([
+      { outcome: hasSuccessor ? 'added' : 'skipped' },
+    ]);
+    expect(await stored(key, 'State')).toEqual([1, 0]);
   });
 
   it.each(['REPEATABLE READ', 'SERIALIZABLE', 'SNAPSHOT'])(

@@ -55,6 +55,7 @@ const filters = {
   inbox_index_failed: '[State] = 3',
   inbox_index_ended: '[ProcessedAtUtc] IS NOT NULL AND [State] IN (2, 4)',
   inbox_index_jobs: '[PartitionKey] IS NOT NULL',
+  inbox_index_broken: '[PartitionKey] IS NOT NULL AND [ProcessedAtUtc] IS NULL AND [LastError] IS NOT NULL',
   keys_index_due: '[Blocked] = 0 AND [NextAttemptAtUtc] IS NULL',
   keys_index_waiting: '[Blocked] = 0 AND [NextAttemptAtUtc] IS NOT NULL',
 } satisfies Partial<Record<IndexId, string>>;

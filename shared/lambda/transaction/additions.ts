@@ -4,7 +4,7 @@ import type { InboxReport } from '../../inbox/add/add.ts';
 import { type AddedRow, AddReport } from '../../inbox/add/report.ts';
 import type { NewInboxRow } from '../../inbox/store/store.ts';
 import type { OutboxRow } from '../../message/message.ts';
-import { isTimerType, scheduledType } from '../../message/schedule.ts';
+import { isScheduleType, runType } from '../../message/schedule.ts';
 import type { OutboxReport } from '../../outbox/producer.ts';
 import { SkipLog } from '../../outbox/skip-log.ts';
 import { tryToWake } from '../../publish/try-to-wake.ts';
@@ -55,8 +55,8 @@ export class Additions implements OutboxReport, InboxReport {
       this.#steps.push({
         kind: 'added',
         id: externalMessageId,
-        messageType: scheduledType(messageType),
-        ...(isTimerType(messageType) && { repeat: true }),
+        messageType: runType(messageType),
+        ...(isScheduleType(messageType) && { repeat: true }),
         waitSeconds: delaySeconds,
         sendAt,
       });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type pg from 'pg';
 import { postgresInbox } from '../../../shared/engines/postgres/index.ts';
-import { timerHeaders, timerType } from '../../../shared/message/schedule.ts';
+import { scheduleHeaders, scheduleType } from '../../../shared/message/schedule.ts';
 import type { Speed } from '../report.ts';
 import { type Bench, payload, poolFor, tidy, upTo } from '../scenario.ts';
 import { checkEffects, createEffects } from './effects.ts';
@@ -59,14 +59,14 @@ export async function relayboxTenants(bench: Bench, tenants: Tenants): Promise<R
 
   return async ({ makeOnly }) => {
     await admin.query('DELETE FROM inbox_messages WHERE message_type = $1 OR state = 2', [messageType]);
-    await admin.query('DELETE FROM inbox_keys WHERE head_type <> $1', [timerType(messageType)]);
+    await admin.query('DELETE FROM inbox_keys WHERE head_type <> $1', [scheduleType(messageType)]);
     // A paused type gets its runs, and handles none.
     const pause = 'UPDATE inbox_lanes SET paused_at_utc = $2 WHERE message_type = $1';
     const now = new Date();
     await admin.query(pause, [messageType, makeOnly ? now : null]);
     await admin.query(
       'UPDATE inbox_messages SET next_attempt_at_utc = $1, headers = headers::jsonb || $2::jsonb',
-      [now, { [timerHeaders.scheduledAt]: now }],
+      [now, { [scheduleHeaders.scheduledAt]: now }],
     );
     await admin.query('UPDATE inbox_keys SET next_attempt_at_utc = $1', [now]);
     await tidy(admin);

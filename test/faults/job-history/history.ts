@@ -1,10 +1,11 @@
 /** Plays one seed. The seed fixes every step, so a failure repeats. */
 import { expect } from 'vitest';
 import type { EngineDatabase } from '../../support/engine/test-engine.ts';
-import { discard, discardTimers, pause, purge, recover, replay, requeue } from './operators.ts';
+import { discard, discardSchedule, pause, purge, recover, replay, requeue, runNow } from './operators.ts';
 import { add, request, staleRequest } from './producers.ts';
+import { deploy } from './schedules.ts';
 import { DAY_MS, QUARTER_MS } from './times.ts';
-import { claim, finish, giveUp, TIMERS, takeTask } from './workers.ts';
+import { claim, finish, giveUp, SCHEDULES, takeTask } from './workers.ts';
 import { LIMITS, SCHEDULED, TYPES, World } from './world.ts';
 
 const STEPS = 300;
@@ -22,23 +23,25 @@ const weights: [number, Step][] = [
   [3, requeue],
   [4, replay],
   [3, discard],
-  [1, discardTimers],
+  [1, discardSchedule],
+  [2, runNow],
+  [3, deploy],
   [2, purge],
   [1, pause],
   [5, recover],
 ];
 const steps = weights.flatMap(([weight, step]) => Array<Step>(weight).fill(step));
 
-/** Time passes slowly until the clocks have changed. After that, days may pass. Often, the timers are claimed at once. */
+/** Time passes slowly until the clocks have changed. After that, days may pass. Often, the schedules are claimed at once. */
 async function passTime(world: World): Promise<void> {
   const hasChanged = world.ledger.now > Date.parse(world.change.at) + 8 * QUARTER_MS;
   const ms = hasChanged && world.oneIn(3) ? (1 + world.below(2)) * DAY_MS : (1 + world.below(3)) * QUARTER_MS;
   await world.advance(ms);
   world.note(`time: ${new Date(world.ledger.now).toISOString()}`);
   if (world.oneIn(3)) return;
-  await claim(world, TIMERS);
-  const timer = world.held.find(({ messageType }) => messageType === TIMERS);
-  if (timer && world.oneIn(2)) await finish(world, takeTask(world, timer));
+  await claim(world, SCHEDULES);
+  const schedule = world.held.find(({ messageType }) => messageType === SCHEDULES);
+  if (schedule && world.oneIn(2)) await finish(world, takeTask(world, schedule));
 }
 
 async function committed(
@@ -51,7 +54,7 @@ async function committed(
 
 async function expectAgreement(world: World): Promise<void> {
   await committed(world, (tx) => world.expectStatuses(tx));
-  const job = world.pick(world.ledger.jobs.filter(({ messageType }) => messageType !== TIMERS).slice(-8));
+  const job = world.pick(world.ledger.jobs.filter(({ messageType }) => messageType !== SCHEDULES).slice(-8));
   if (job && world.oneIn(3)) await world.expectShown(job);
 }
 
@@ -62,13 +65,13 @@ async function drain(world: World): Promise<void> {
     await world.advance(wait);
     do {
       while (world.held.length > 0) await finish(world, takeTask(world), true);
-      for (const type of [TIMERS, ...TYPES]) await claim(world, type);
+      for (const type of [SCHEDULES, ...TYPES]) await claim(world, type);
     } while (world.held.length > 0);
     await expectAgreement(world);
   }
   const { ledger, db } = world;
   expect(await db.count('inbox'), 'rows').toBe(ledger.jobs.length);
-  const keys = world.keys([TIMERS, ...TYPES]).filter((key) => ledger.lineOf(key).length > 0);
+  const keys = world.keys([SCHEDULES, ...TYPES]).filter((key) => ledger.lineOf(key).length > 0);
   expect(await db.count('keys'), 'keys').toBe(keys.length);
 }
 

@@ -1,7 +1,8 @@
 /** What the manual promises of keyed jobs and schedules, as a model in memory. Its times are those of the history's clock. */
 import type { JobStatus } from '../../../shared/index.ts';
 import type { CancelResult } from '../../../shared/message/message.ts';
-import { isTimerType, scheduledType, timerType } from '../../../shared/message/schedule.ts';
+import { isScheduleType, runType, scheduleType } from '../../../shared/message/schedule.ts';
+import type { Progress } from './schedule-rules.ts';
 import { DAY_MS } from './times.ts';
 
 export interface Key {
@@ -15,14 +16,15 @@ export interface NewJob extends Key {
   readonly dueAt: number;
   /** The place of the message whose handler has added it. */
   readonly addedBy?: number | undefined;
-  /** The time that a run is for, or that a timer waits for. */
-  readonly scheduledAt?: number;
+  /** The time that a run is for, or that a schedule waits for. */
+  scheduledAt?: number | undefined;
 }
 
 export interface Job extends NewJob {
   /** Its place in the order of arrival. */
   readonly place: number;
-  readonly createdAt: number;
+  /** For a schedule, the save from which its times count. */
+  createdAt: number;
   /** An `abandoned` job's worker was killed, and its lease has run out. */
   state: 'waiting' | 'running' | 'abandoned' | 'processed' | 'failed' | 'discarded';
   attempts: number;
@@ -32,22 +34,26 @@ export interface Job extends NewJob {
   wasReplayed?: boolean;
   /** Its handler has given up, and `onFailed` has not ended. */
   isEnding?: boolean;
-  /** A cancel has met this timer after its claim. */
-  wasCancelled?: boolean;
-  /** It was claimed again after that cancel. */
-  cancelledBeforeClaim?: boolean;
+  /** Its last attempt has failed, or has found the schedule broken. */
+  hasError?: boolean;
+  /** The rest is for schedules. This is the last run, or the start. */
+  after?: number;
+  isBroken?: boolean;
+  /** What its worker has seen. */
+  claimedAs?: Progress & { readonly isBroken?: boolean };
+  savedSinceClaim?: boolean;
 }
 
 /** A status whose times are numbers. */
-export type Status = Pick<JobStatus, 'id' | 'state' | 'attempts'> & {
+export type Status = Pick<JobStatus, 'id' | 'state' | 'attempts' | 'schedule'> & {
   readonly obstacle?: JobStatus['obstacle'];
 } & { readonly [Time in 'dueAt' | 'endedAt' | 'nextAt']?: number | undefined };
 
 /** Only this type has `onFailed`, and only its Failed jobs block their keys. */
 export const BLOCKING = 'renew';
 
-export function timerKey({ messageType, jobKey }: Key): Key {
-  return { messageType: timerType(messageType), jobKey };
+export function scheduleKey({ messageType, jobKey }: Key): Key {
+  return { messageType: scheduleType(messageType), jobKey };
 }
 
 export class Ledger {
@@ -100,25 +106,43 @@ export class Ledger {
     return this.lineOf(key).some(({ state }) => state === 'waiting' || state === 'failed');
   }
 
+  /** A key has one schedule, which keeps its id. Returns that id. */
+  save(key: Key, payload: unknown, newId: string): string {
+    const [schedule] = this.lineOf(scheduleKey(key));
+    if (!schedule) {
+      this.add({ ...scheduleKey(key), id: newId, payload, dueAt: this.now });
+      return newId;
+    }
+    // A time that has come is still owed. Any other is forgotten.
+    if (schedule.dueAt > this.now && !schedule.hasError)
+      Object.assign(schedule, { scheduledAt: undefined, createdAt: this.now });
+    Object.assign(schedule, { payload, dueAt: Math.min(schedule.dueAt, this.now), savedSinceClaim: true });
+    return schedule.id;
+  }
+
+  /** It always ends the key's schedule, except in a replay. */
   cancelKey(key: Key, replayOf?: number): CancelResult {
-    const keys = [key, timerKey(key)];
-    const removed = keys.flatMap((each) => this.#replaceable(each, replayOf) ?? []);
+    const schedules = replayOf === undefined ? this.lineOf(scheduleKey(key)) : [];
+    const removed = [...schedules, this.#replaceable(key, replayOf)].filter(Boolean);
     for (const job of removed) this.#remove(job);
-    if (replayOf === undefined) for (const timer of this.lineOf(timerKey(key))) timer.wasCancelled = true;
-    if (keys.some((each) => this.lineOf(each).length > 0)) return 'too-late';
+    if ([key, scheduleKey(key)].some((each) => this.lineOf(each).length > 0)) return 'too-late';
     return removed.length > 0 ? 'cancelled' : 'unknown';
   }
 
   cancelId(id: string): CancelResult {
     const job = this.find(id);
     if (!job) return 'unknown';
-    if (job === this.#replaceable(job)) {
-      this.#remove(job);
-      if (isTimerType(job.messageType)) for (const claimed of this.lineOf(job)) claimed.wasCancelled = true;
-      return 'cancelled';
-    }
-    if (isTimerType(job.messageType) && job.endedAt === undefined) job.wasCancelled = true;
-    return 'too-late';
+    // A schedule's id stands for its key, until that schedule ends.
+    if (isScheduleType(job.messageType) && job.endedAt === undefined)
+      return this.cancelKey({ messageType: runType(job.messageType), jobKey: job.jobKey });
+    if (job !== this.#replaceable(job)) return 'too-late';
+    this.#remove(job);
+    return 'cancelled';
+  }
+
+  /** The job that waits, and that no worker has claimed. */
+  unclaimedOf(key: Key): Job | undefined {
+    return this.#replaceable(key);
   }
 
   /** What the claims of a type must take: the due head of each key on which no worker holds a lease. */
@@ -150,8 +174,8 @@ export class Ledger {
   }
 
   statusOfKey(key: Key): Status | undefined {
-    const [job, timer] = [key, timerKey(key)].map((each) => this.statusOf(this.jobsOf(each).at(-1)));
-    return job ? { ...job, nextAt: timer?.nextAt } : timer;
+    const [job, ofKey] = [key, scheduleKey(key)].map((each) => this.statusOf(this.jobsOf(each).at(-1)));
+    return job ? { ...job, schedule: ofKey?.schedule, nextAt: ofKey?.nextAt } : ofKey;
   }
 
   statusOf(job: Job | undefined): Status | undefined {
@@ -159,17 +183,18 @@ export class Ledger {
     const { id, attempts, dueAt, endedAt } = job;
     const state = job.isEnding ? 'running' : job.state === 'abandoned' ? 'waiting' : job.state;
     const obstacle = state === 'waiting' ? this.#obstacleOf(job) : undefined;
-    if (!isTimerType(job.messageType))
+    if (!isScheduleType(job.messageType))
       return { id, state, attempts, endedAt, obstacle, dueAt: state === 'waiting' ? dueAt : undefined };
-    if (endedAt !== undefined || job.wasCancelled) return undefined;
-    const nextAt = job.scheduledAt ?? dueAt;
-    return { id, state: 'waiting', attempts: 0, obstacle, dueAt: nextAt, nextAt };
+    if (endedAt !== undefined) return undefined;
+    const schedule = job.isBroken ? 'broken' : job.scheduledAt === undefined ? 'saved' : 'planned';
+    const nextAt = schedule === 'planned' ? job.scheduledAt : dueAt;
+    return { id, state: 'waiting', attempts: 0, obstacle, schedule, dueAt: nextAt, nextAt };
   }
 
   #obstacleOf(job: Job): Status['obstacle'] {
     const [head] = this.lineOf(job);
-    if (head !== job && !isTimerType(job.messageType)) return head.state === 'failed' ? 'blocked' : 'parked';
-    const type = scheduledType(job.messageType);
+    if (head !== job) return head.state === 'failed' ? 'blocked' : 'parked';
+    const type = runType(job.messageType);
     if (this.paused.has(type)) return 'paused';
     return this.unavailable.has(type) ? 'unavailable' : undefined;
   }

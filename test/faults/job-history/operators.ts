@@ -1,13 +1,13 @@
 /** An operator's steps. */
 import { expect } from 'vitest';
-import { type Job, type Key, timerKey } from './ledger.ts';
-import { TIMERS } from './workers.ts';
+import { type Job, scheduleKey } from './ledger.ts';
+import { SCHEDULES } from './workers.ts';
 import { SCHEDULED, TYPES, type World } from './world.ts';
 
 const signed = { by: 'ann', reason: 'a test' };
 
 function pickJob(world: World, ...states: Job['state'][]): Job | undefined {
-  const jobs = world.ledger.jobs.filter((job) => job.messageType !== TIMERS && states.includes(job.state));
+  const jobs = world.ledger.jobs.filter((job) => job.messageType !== SCHEDULES && states.includes(job.state));
   return world.pick(jobs.slice(-6));
 }
 
@@ -36,11 +36,31 @@ export async function discard(world: World): Promise<void> {
   if (job) await discardAll(world, 'discard', [job]);
 }
 
-export async function discardTimers(world: World): Promise<void> {
-  const key: Key = timerKey(world.pick(world.keys([SCHEDULED])));
-  const timers = world.ledger.lineOf(key);
-  if (timers.length > 0 && timers.every(({ state }) => state !== 'running'))
-    await discardAll(world, 'discard a timer', timers);
+function pickSchedule(world: World): Job | undefined {
+  return world.ledger.lineOf(scheduleKey(world.pick(world.keys([SCHEDULED]))))[0];
+}
+
+/** It ends at once, even while a worker holds it. Its runs stay. */
+export async function discardSchedule(world: World): Promise<void> {
+  const schedule = pickSchedule(world);
+  if (schedule) await discardAll(world, 'discard a schedule', [schedule]);
+}
+
+/** It adds an ordinary run, unless one waits, and keeps the planned time. A broken schedule is only tried again. */
+export async function runNow(world: World): Promise<void> {
+  const { ledger, db } = world;
+  const schedule = pickSchedule(world);
+  if (!schedule) return;
+  const { id, jobKey, payload, isBroken, state } = schedule;
+  const key = { messageType: SCHEDULED, jobKey };
+  await world.ask({ command: 'requeue', ids: [id], now: true, ...signed });
+  const rows = await db.rows('inbox', { message_type: SCHEDULED, partition_key: jobKey });
+  const added = rows.filter((row) => !ledger.find(String(row.id)));
+  const isOwed = !isBroken && !ledger.unclaimedOf(key);
+  world.note(isOwed ? 'run now' : 'run now adds nothing', key);
+  expect(added, 'the runs that it has added').toHaveLength(isOwed ? 1 : 0);
+  if (isOwed) ledger.add({ ...key, id: String(added[0].id), payload, dueAt: ledger.now });
+  if (isBroken && state === 'waiting') schedule.dueAt = Math.min(schedule.dueAt, ledger.now);
 }
 
 async function discardAll(world: World, event: string, jobs: readonly Job[]): Promise<void> {

@@ -18,7 +18,7 @@ export function fence(token: string): string {
   return `i.[LockToken] = ${token} AND ${besides(`i.[State] = 1 AND i.[LockedUntilUtc] > ${now}`)}`;
 }
 
-const endLease = '[LockToken] = NULL, [LockedUntilUtc] = NULL';
+export const endLease = '[LockToken] = NULL, [LockedUntilUtc] = NULL';
 const refundAttempt = '[RetryCount] = CASE WHEN i.[RetryCount] > 0 THEN i.[RetryCount] - 1 ELSE 0 END';
 
 function processed(runMs: string): string {

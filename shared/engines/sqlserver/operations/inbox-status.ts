@@ -5,7 +5,7 @@ import { keptDueSince } from '../inbox/settle.ts';
 import { binary, type Names } from '../names.ts';
 import { free, isKeyedJob, iso, now, paused } from '../sql.ts';
 import { inboxDueFirst, retrying } from './samples.ts';
-import { age, keyedRows, scanLimit, tried, waits } from './shared.ts';
+import { age, isBroken, keyedRows, scanLimit, tried, waits } from './shared.ts';
 import { blockedKeys, laneState, looseScan } from './status-parts.ts';
 
 /** When the head of the key `i` was created. */
@@ -41,7 +41,7 @@ SELECT ISNULL(l.[Consumer], N'') AS [consumer], l.[MessageType] AS [message_type
 }
 
 /** Why the row `m` of `inboxDueFirst` waits. Null for a retry, and if its time has come. */
-const whyItWaits = `CASE WHEN m.[Waits] = 0 THEN NULL WHEN NOT (${tried('m')}) THEN 'scheduled'
+const whyItWaits = `CASE WHEN m.[Waits] = 0 THEN NULL WHEN NOT (${tried('m')}) OR ${isBroken('m')} THEN 'scheduled'
       WHEN m.[LastError] LIKE N'${NOT_YET_PATTERN}' THEN 'not yet' END`;
 
 /**

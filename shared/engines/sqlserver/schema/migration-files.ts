@@ -15,6 +15,7 @@ export const migrationFiles = [
   '0013_one_type.sql',
   '0014_job_keys.sql',
   '0015_routine_files.sql',
+  '0016_lasting_schedules.sql',
 ] as const;
 
 /** The schema version that this build works with. */

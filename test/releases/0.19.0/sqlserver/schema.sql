@@ -96,7 +96,7 @@ CREATE OR ALTER PROCEDURE [dbo].[relaybox_inbox_add] @messages NVARCHAR(MAX), @d
   IF @version <> 2 THROW 51206, N''Relaybox: relaybox_inbox_add does not know this version of the request'', 1;
 @@ 835,2
     @type NVARCHAR(200), @lane BINARY(32), @tries INT, @now DATETIMEOFFSET, @id UNIQUEIDENTIFIER, @job NVARCHAR(20),
-    @delayMs BIGINT, @sendAt DATETIMEOFFSET, @due DATETIMEOFFSET, @mayWait BIT, @keepsTime BIT, @replayOf BIGINT, @isTimer BIT,
+    @delayMs BIGINT, @sendAt DATETIMEOFFSET, @due DATETIMEOFFSET, @mayWait BIT, @keepsTime BIT, @replayOf BIGINT, @isSchedule BIT,
     @progress NVARCHAR(4000), @planned NVARCHAR(4000), @oldSequence BIGINT, @oldCreated DATETIMEOFFSET, @oldDue DATETIMEOFFSET;
   DECLARE @waiting TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY);
   DECLARE @timers TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY, [Sequence] BIGINT NOT NULL, [Progress] NVARCHAR(4000) NULL,
@@ -138,13 +138,13 @@ CREATE OR ALTER PROCEDURE [dbo].[relaybox_inbox_add] @messages NVARCHAR(MAX), @d
 @@ 870,2
       SELECT @id = r.[Id], @key = r.[KeyDigest], @sequence = r.[Sequence], @job = r.[Job], @due = r.[DueAt],
         @keepsTime = r.[KeepsTime],
-        @isTimer = IIF(r.[Source] COLLATE Latin1_General_100_BIN2 LIKE N''relaybox-job:relaybox.schedule:%'', 1, 0)
+        @isSchedule = IIF(r.[Source] COLLATE Latin1_General_100_BIN2 LIKE N''relaybox-job:relaybox.schedule:%'', 1, 0)
       FROM @input AS r WHERE r.[n] = @n;
       DELETE FROM @waiting;
       DELETE FROM @timers;
 @@ 1879,5
 
-      IF @isTimer = 1
+      IF @isSchedule = 1
       BEGIN
         -- The headers are read by the primary key, whose entry a mark does not change.
         INSERT INTO @timers ([Id], [Sequence])

@@ -74,7 +74,10 @@ describe('each statement of the inbox and of the operators’ commands on SQL Se
       const rest = bare(text);
       const used = new Set([...rest.matchAll(/(?<![@\w])@([A-Za-z]\w*)/g)].map((match) => match[1] ?? ''));
       for (const name of used) {
-        if (/^p\d+$/.test(name) || ['Resource', 'LockMode', 'LockOwner', 'LockTimeout'].includes(name))
+        if (
+          /^p\d+$/.test(name) ||
+          ['Resource', 'LockMode', 'LockOwner', 'LockTimeout', 'version'].includes(name)
+        )
           continue;
         expect(rest, `${by}: @${name}`).toMatch(new RegExp(`DECLARE [^;]*@${name}\\b`, 's'));
       }

@@ -1,5 +1,6 @@
 /** A lock timeout ends only its statement, and the batch goes on. `test/sqlserver/inbox.test.ts` tries that on a server. */
 import { expect, test } from 'vitest';
+import { routines } from '../../../../shared/engines/common/routines.ts';
 import { inboxStatements } from '../../../support/sqlserver-inbox-statements.ts';
 import { bare, names } from '../../../support/sqlserver-statements.ts';
 import { procedures } from './columns/schema.ts';
@@ -20,7 +21,10 @@ test('a batch that could wait for several locks in a transaction stops at its fi
   expect([...new Set(runningOn.map(({ by }) => by))]).toEqual([]);
 });
 
-test.each(procedures(names))('$by stops at its first error', ({ text }) => {
+// The inner procedure's errors go to the CATCH of its caller.
+const called = procedures(names).filter(({ by }) => Object.values(routines).includes(by));
+
+test.each(called)('$by stops at its first error', ({ text }) => {
   const body = text.replace(/--.*/g, '').replace(/^.*?\nBEGIN\b/s, '');
   const statements = body.replace(/BEGIN TRY.*THROW;\s*END CATCH;/s, '').split(';');
   const runningOn = statements.filter(

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { silent } from '../../../../shared/core/telemetry.ts';
 import { Tally } from '../../../../shared/inbox/worker/tally.ts';
 
-test("a schedule's timer counts as no run in the metrics, and its retries count for the type of its runs", () => {
+test("a schedule's move counts as no run in the metrics, and its retries count for the type of its runs", () => {
   const count = vi.fn();
   const tally = new Tally({ ...silent, count });
   for (const outcome of ['claimed', 'handled', 'retried'] as const)

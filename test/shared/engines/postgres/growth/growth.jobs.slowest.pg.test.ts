@@ -1,11 +1,9 @@
 /** The inbox's routines must not read the history of finished jobs, neither their own key's nor another's. */
 import pg from 'pg';
 import { expect, it } from 'vitest';
-import { addRows, postgresInbox } from '../../../../../shared/engines/postgres/inbox/add.ts';
-import { postgresNames } from '../../../../../shared/engines/postgres/names.ts';
-import { timerRow } from '../../../../../shared/inbox/timers/rows.ts';
+import { postgresInbox } from '../../../../../shared/engines/postgres/inbox/add.ts';
 import { jobSource } from '../../../../../shared/message/job-key.ts';
-import { timerType } from '../../../../../shared/message/schedule.ts';
+import { scheduleType } from '../../../../../shared/message/schedule.ts';
 import { countingServer } from '../../../../support/buffers.ts';
 import { rows } from './scenes.ts';
 
@@ -16,7 +14,7 @@ const SIZE = 2_000;
 const keyOf = (jobKey: unknown) => ({ messageType: TYPE, jobKey: String(jobKey) });
 const key = keyOf('busy');
 
-/** Finished runs and timers. Half of them have one key, and the others a key each. */
+/** Finished runs and schedules. Half of them have one key, and the others a key each. */
 function history(size: number): string {
   const finished = (type: string) =>
     rows('inbox', size, {
@@ -26,7 +24,7 @@ function history(size: number): string {
       state: '2',
       processed_at_utc: 'now()',
     });
-  return finished(TYPE) + finished(timerType(TYPE));
+  return finished(TYPE) + finished(scheduleType(TYPE));
 }
 
 /** Counts the buffers of each call, and rolls them all back. */
@@ -44,7 +42,6 @@ async function costsOfCalls(client: pg.Client): Promise<Record<string, number>> 
     return result;
   }
   const job = { ...key, payload: 1, delaySeconds: 3_600 };
-  const successor = { ...timerRow({ consumer: '', ...key }, '1'), job: 'yields' } as const;
   const list = Array.from({ length: 50 }, (_, n) => keyOf(2 * n + 1));
 
   await client.query('BEGIN');
@@ -56,10 +53,9 @@ async function costsOfCalls(client: pg.Client): Promise<Record<string, number>> 
   expect(await counted('get a waiting key', () => inbox.get(client, key))).toMatchObject({ id });
   expect(await counted('get by id', () => inbox.get(client, { id }))).toMatchObject({ id });
   expect(await counted('cancel by id', () => inbox.cancel(client, { id }))).toBe('cancelled');
-  expect(await counted('add a successor', () => addRows(client, postgresNames(), [successor]))).toEqual([
-    true,
-  ]);
-  await counted('repeat', () => inbox.add(client, { ...key, payload: 2, repeat: true }));
+  const schedule = { ...key, payload: 2, repeat: true };
+  const started = await counted('start a schedule', () => inbox.add(client, schedule));
+  expect(await counted('save a schedule', () => inbox.add(client, schedule))).toEqual(started);
   expect(await counted('cancel a schedule', () => inbox.cancel(client, key))).toBe('cancelled');
   await client.query('ROLLBACK');
   return costs;

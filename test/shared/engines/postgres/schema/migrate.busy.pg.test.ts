@@ -17,7 +17,7 @@ async function beforeTheUpgrade(change = '') {
     await admin.end();
     await drop();
   });
-  await pool.query(`DROP TABLE relaybox_traffic; DELETE FROM relaybox_schema_version WHERE version >= 15 AND step <> 'inbox jobs';
+  await pool.query(`DROP TABLE relaybox_traffic; DELETE FROM relaybox_schema_version WHERE version >= 15 AND step NOT IN ('inbox jobs', 'inbox broken');
     ALTER TABLE inbox_messages DROP attempt_due_at_utc, DROP attempt_started_at_utc, DROP timed_replays; ${change}`);
   return { pool, admin, reader };
 }
@@ -31,7 +31,7 @@ describe('with 60 million rows', () => {
     await expect(admin.migrate({ maxRows: 50_000_000 })).rejects.toThrow(ADVICE);
     expect((await admin.migrate({})).applied).toEqual(
       migrationSteps(postgresNames())
-        .filter(({ version, name }) => version >= 15 && name !== 'inbox jobs')
+        .filter(({ version, name }) => version >= 15 && !['inbox jobs', 'inbox broken'].includes(name))
         .map(stepKey),
     );
   });

@@ -40,6 +40,7 @@ const differences: readonly { calls: RegExp; postgres?: string[]; sqlServer?: st
   { calls: /^operations\.erasures\.(?:read|find)/, postgres: ['ended'] },
   { calls: /^operations\.erasures\.keys/, sqlServer: ['digest'] },
   { calls: /^operations\.(?:outbox\.re|replays\.outbox)/, sqlServer: ['partition_key'] },
+  { calls: /^operations\.inbox\.runNow/, sqlServer: ['due'] },
   { calls: /^operations\.(?:inbox\.(?!locate)|replays\.inbox)/, sqlServer: ['due', 'head_type'] },
   {
     calls: /^repairs\.(?:keys|heads)/,

@@ -35,6 +35,7 @@ const leftOut = new Map<string, Record<string, string>>([
       ingest: `${ofInboxCopy} NextAttemptAtUtc RetryCount Attempts`,
       relaybox_inbox_add: `${ofInboxCopy} RetryCount Attempts`,
       requeue: `${ofInboxCopy} NextAttemptAtUtc`,
+      'run now': `${ofInboxCopy} NextAttemptAtUtc RetryCount Attempts ProcessedAtUtc LastError Sequence`,
     },
   ],
   [names.outboxArchive, { 'settle archive': 'ErasedAtUtc' }],

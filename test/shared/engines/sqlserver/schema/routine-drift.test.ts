@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { routines } from '../../../../../shared/engines/common/routines.ts';
+import { allRoutines } from '../../../../../shared/engines/common/routines.ts';
 import { type Names, sqlServerNames } from '../../../../../shared/engines/sqlserver/names.ts';
 import { schemaVersion } from '../../../../../shared/engines/sqlserver/schema/migration-files.ts';
 import { migrationSteps } from '../../../../../shared/engines/sqlserver/schema/migration-steps.ts';
@@ -7,7 +7,6 @@ import { routineDrift } from '../../../../../shared/engines/sqlserver/schema/rou
 import { procedures } from '../columns/schema.ts';
 
 const at = (planHints: 'off' | 'index' | 'strict') => sqlServerNames({ outboxTable: "o'b x", planHints });
-const routineNames = Object.values(routines);
 
 interface Server {
   readonly installedWith?: Names;
@@ -44,7 +43,7 @@ test('a dropped procedure is made again by its own step', async () => {
   ]);
 });
 
-test.each(routineNames)(
+test.each(allRoutines)(
   'a change in the body of %s is found, and repaired by its own step',
   async (routine) => {
     const drift = await driftOn({ stored: (text, name) => (name === routine ? edited(text) : text) });
@@ -66,7 +65,7 @@ test('planHints off replaces each procedure that was installed with hints', asyn
   const hinted = (await driftOn({}, at('off'))).map(({ repair }) =>
     /FORCESEEK|LOOP JOIN/.test(String(repair)),
   );
-  expect(hinted).toEqual(routineNames.map(() => false));
+  expect(hinted).toEqual(allRoutines.map(() => false));
 });
 
 test.each(['off', 'index', 'strict'] as const)(

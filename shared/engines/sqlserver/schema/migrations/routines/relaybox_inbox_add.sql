@@ -1,55 +1,51 @@
 -- `inbox.add`. Takes a JSON array of checked rows, each with its place `n`. Returns an outcome for each, in that order:
--- `added`, `skipped`, or for a duplicate that differs, `otherPayload` or `otherType`. It refuses a @version that it does not know.
---
--- It follows ingest's steps, in ingest's order: lock the keys, number the rows as they are listed, and insert them by
--- identity. If two sessions insert one key or message, the second waits and gets a duplicate key. XACT_ABORT OFF keeps the
--- caller's transaction usable then. These fields are optional:
---   `alsoLock`   of the first row: keys that the transaction will need later. They join the one sorted lock
+-- `added`, `skipped`, or for a duplicate that differs, `otherPayload` or `otherType`. A schedule that exists already has its
+-- id as its outcome. It refuses a @version that it does not know. These fields are optional:
 --   `delayMs`, `sendAt`  when the row is due. Of both, the earlier counts
---   `job`        `replaces` or `yields`, for a job with a `jobKey`. The first removes the key's unclaimed job. The second is
---                skipped if any job waits, or if a cancel has ended the key's claimed timer
+--   `job`        set for a job with a `jobKey`. `replaces` removes the key's unclaimed job. `yields` is sent by a replay.
+--                It removes only a job that the replayed messages may cancel, and is skipped if another job waits
 --   `keepsTime`  the job is due no later than the one that it replaces
---   `replayOf`   of the first row: the sequences of the replayed messages. A job does not yield to one that they may cancel
---
--- Release 0.18.0 passes no @version, and may pass @delayed or @jobs. It gets the `id` of each added row, and the `ifDiffers`
--- or `ifOtherType` of a duplicate that differs.
+-- The first row also has the fields of the whole call:
+--   `alsoLock`   keys that the transaction will need later. They join the one sorted lock
+--   `replayOf`   the sequences of the replayed messages
 --
 -- A job with a `jobKey` is an ordered message whose source starts with 'relaybox-job:', and it may have a due time.
-CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_inbox_add] @messages NVARCHAR(MAX), @delayed BIT = 0, @jobs BIT = 0, @version INT = NULL
+--
+-- It goes row by row, because only a loop takes locks in a certain order. If two sessions insert one key or message, the
+-- second waits and gets a duplicate key. XACT_ABORT OFF keeps the caller's transaction usable then.
+CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_inbox_add] @messages NVARCHAR(MAX), @version INT = NULL
 AS
 BEGIN
   SET NOCOUNT ON;
   SET XACT_ABORT OFF;
+  IF @version IS NULL THROW 51207, N'Relaybox: this database no longer serves this release. Deploy 0.19.0 or later', 1;
   IF @version <> 2 THROW 51206, N'Relaybox: relaybox_inbox_add does not know this version of the request', 1;
   IF @@TRANCOUNT = 0 THROW 51201, N'Relaybox: inbox.add needs a transaction', 1;
   DECLARE @noHead BIGINT = 9223372036854775807, @digest BINARY(32), @key BINARY(32), @n INT, @sequence BIGINT,
     @type NVARCHAR(200), @lane BINARY(32), @tries INT, @now DATETIMEOFFSET, @id UNIQUEIDENTIFIER, @job NVARCHAR(20),
-    @delayMs BIGINT, @sendAt DATETIMEOFFSET, @due DATETIMEOFFSET, @mayWait BIT, @keepsTime BIT, @replayOf BIGINT, @isTimer BIT,
-    @progress NVARCHAR(4000), @planned NVARCHAR(4000), @oldSequence BIGINT, @oldCreated DATETIMEOFFSET, @oldDue DATETIMEOFFSET;
+    @delayMs BIGINT, @sendAt DATETIMEOFFSET, @due DATETIMEOFFSET, @mayWait BIT, @keepsTime BIT, @replayOf BIGINT,
+    @oldSequence BIGINT, @oldCreated DATETIMEOFFSET, @oldDue DATETIMEOFFSET, @payload NVARCHAR(MAX), @headers NVARCHAR(MAX),
+    @correlationId NVARCHAR(200), @outcome NVARCHAR(20), @inReplay BIT, @takesIds BIT;
   DECLARE @waiting TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY);
-  DECLARE @timers TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY, [Sequence] BIGINT NOT NULL, [Progress] NVARCHAR(4000) NULL,
-    [Planned] NVARCHAR(4000) NULL);
   DECLARE @replayed TABLE ([Sequence] BIGINT NOT NULL);
   DECLARE @replaced TABLE ([Sequence] BIGINT NOT NULL, [CreatedAtUtc] DATETIMEOFFSET NOT NULL, [NextAttemptAtUtc] DATETIMEOFFSET NULL);
   DECLARE @input TABLE ([Identity] BINARY(32) NOT NULL, [n] INT NOT NULL UNIQUE, [KeyDigest] BINARY(32) NULL, [LaneDigest] BINARY(32) NOT NULL,
     [Id] UNIQUEIDENTIFIER NOT NULL, [Consumer] NVARCHAR(200) NOT NULL, [Source] NVARCHAR(200) NOT NULL,
     [ExternalMessageId] NVARCHAR(300) NOT NULL, [MessageType] NVARCHAR(200) NOT NULL, [Payload] NVARCHAR(MAX) NOT NULL,
     [Headers] NVARCHAR(MAX) NULL, [CorrelationId] NVARCHAR(200) NULL, [PartitionKey] NVARCHAR(200) NULL, [MaxRetries] INT NOT NULL,
-    [LastError] NVARCHAR(MAX) NULL, [IfDiffers] UNIQUEIDENTIFIER NULL, [Sequence] BIGINT NULL, [Outcome] NVARCHAR(20) NULL,
-    [DelayMs] BIGINT NULL, [SendAt] DATETIMEOFFSET NULL, [IfOtherType] UNIQUEIDENTIFIER NULL, [Job] NVARCHAR(20) NULL,
-    [KeepsTime] BIT NULL, [DueAt] DATETIMEOFFSET NULL, PRIMARY KEY ([Identity], [n]));
+    [LastError] NVARCHAR(MAX) NULL, [Sequence] BIGINT NULL, [Outcome] NVARCHAR(20) NULL, [ScheduleId] UNIQUEIDENTIFIER NULL,
+    [DelayMs] BIGINT NULL, [SendAt] DATETIMEOFFSET NULL, [Job] NVARCHAR(20) NULL, [KeepsTime] BIT NULL, [DueAt] DATETIMEOFFSET NULL,
+    PRIMARY KEY ([Identity], [n]));
   DECLARE @keys TABLE ([KeyDigest] BINARY(32) NOT NULL INDEX [ByKey] CLUSTERED, [Consumer] NVARCHAR(200) NOT NULL,
     [Source] NVARCHAR(200) NOT NULL, [PartitionKey] NVARCHAR(200) NOT NULL);
   INSERT INTO @input ([Identity], [KeyDigest], [LaneDigest], [n], [Id], [Consumer], [Source], [ExternalMessageId], [MessageType],
-    [Payload], [Headers], [CorrelationId], [PartitionKey], [MaxRetries], [LastError], [IfDiffers], [DelayMs], [SendAt], [IfOtherType], [Job],
-    [KeepsTime])
+    [Payload], [Headers], [CorrelationId], [PartitionKey], [MaxRetries], [LastError], [DelayMs], [SendAt], [Job], [KeepsTime])
   SELECT {{inbox_identity}}, {{inbox_key}}, {{inbox_lane}}, g.*
   FROM OPENJSON(@messages) WITH ([n] INT '$.n', [Id] UNIQUEIDENTIFIER '$.id', [Consumer] NVARCHAR(200) '$.consumer',
     [Source] NVARCHAR(200) '$.source', [ExternalMessageId] NVARCHAR(300) '$.externalMessageId', [MessageType] NVARCHAR(200) '$.messageType',
     [Payload] NVARCHAR(MAX) '$.payload', [Headers] NVARCHAR(MAX) '$.headers', [CorrelationId] NVARCHAR(200) '$.correlationId',
     [PartitionKey] NVARCHAR(200) '$.partitionKey', [MaxRetries] INT '$.maxRetries', [LastError] NVARCHAR(MAX) '$.failedReason',
-    [IfDiffers] UNIQUEIDENTIFIER '$.ifDiffers', [DelayMs] BIGINT '$.delayMs', [SendAt] DATETIMEOFFSET '$.sendAt',
-    [IfOtherType] UNIQUEIDENTIFIER '$.ifOtherType', [Job] NVARCHAR(20) '$.job', [KeepsTime] BIT '$.keepsTime') AS g;
+    [DelayMs] BIGINT '$.delayMs', [SendAt] DATETIMEOFFSET '$.sendAt', [Job] NVARCHAR(20) '$.job', [KeepsTime] BIT '$.keepsTime') AS g;
   INSERT INTO @replayed ([Sequence]) SELECT CONVERT(BIGINT, g.[value]) FROM OPENJSON(@messages, '$[0].replayOf') AS g;
   SET @replayOf = (SELECT MIN(p.[Sequence]) FROM @replayed AS p);
   INSERT INTO @keys ([KeyDigest], [Consumer], [Source], [PartitionKey])
@@ -60,6 +56,7 @@ BEGIN
 
   SAVE TRANSACTION relaybox_inbox_add;
   BEGIN TRY
+    -- 1. LOCK the keys in sorted order, as ingest does, and make those that are missing.
     SET @key = (SELECT MIN(w.[KeyDigest]) FROM @keys AS w);
     WHILE @key IS NOT NULL
     BEGIN
@@ -83,6 +80,7 @@ BEGIN
       SET @key = (SELECT MIN(w.[KeyDigest]) FROM @keys AS w WHERE w.[KeyDigest] > @key);
     END;
 
+    -- 2. NUMBER the messages as they are listed.
     SET @n = (SELECT MIN(r.[n]) FROM @input AS r);
     WHILE @n IS NOT NULL
     BEGIN
@@ -97,7 +95,24 @@ BEGIN
       WHERE k.[HeadSequence] > r.[Sequence] AND k.[HeadSequence] < @noHead
     ) THROW 51203, N'The inbox''s sequence has fallen behind a value that is already in use, so this message would overtake older ones of its key. Run "relaybox migrate" on this schema to repair it.', 1;
 
-    SET @digest = (SELECT MIN(r.[Identity]) FROM @input AS r);
+    -- 3. SAVE the schedules that exist. A new one is a job like any other.
+    SET @n = -1;
+    WHILE 1 = 1
+    BEGIN
+      SELECT TOP (1) @n = r.[n], @key = r.[KeyDigest], @sequence = r.[Sequence], @payload = r.[Payload], @headers = r.[Headers],
+        @correlationId = r.[CorrelationId], @job = r.[Job]
+      FROM @input AS r WHERE r.[n] > @n AND r.[Job] IS NOT NULL AND r.[Source] COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%'
+      ORDER BY r.[n];
+      IF @@ROWCOUNT = 0 BREAK;
+      IF @takesIds IS NULL
+        SELECT @inReplay = IIF(@replayOf IS NULL, 0, 1), @takesIds = IIF(JSON_VALUE(@messages, '$[0].ids') IS NULL, 0, 1);
+      EXEC {{schema}}.[relaybox_schedule_save] @key, @sequence, @payload, @correlationId, @job, @inReplay, @takesIds,
+        @headers OUTPUT, @outcome OUTPUT, @id OUTPUT;
+      UPDATE @input SET [Headers] = @headers, [Outcome] = @outcome, [ScheduleId] = @id WHERE [n] = @n;
+    END;
+
+    -- 4. INSERT the messages in the order of their identities, as ingest does.
+    SET @digest = (SELECT MIN(r.[Identity]) FROM @input AS r WHERE r.[Outcome] IS NULL);
     SET @tries = 0;
     WHILE @digest IS NOT NULL
     BEGIN
@@ -131,47 +146,28 @@ BEGIN
         END CATCH;
       END;
       SET @tries = 0;
-      SET @digest = (SELECT MIN(r.[Identity]) FROM @input AS r WHERE r.[Identity] > @digest);
+      SET @digest = (SELECT MIN(r.[Identity]) FROM @input AS r WHERE r.[Identity] > @digest AND r.[Outcome] IS NULL);
     END;
 
-    -- An erased payload is not compared.
+    -- 5. COMPARE each duplicate with the message that is stored. An erased payload is not compared.
     UPDATE r SET [Outcome] = IIF(CONVERT(VARBINARY(400), i.[MessageType]) <> CONVERT(VARBINARY(400), r.[MessageType]), N'otherType', N'otherPayload')
     FROM @input AS r INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK) ON i.[Identity] = r.[Identity]
     WHERE r.[Outcome] IS NULL AND ((i.[ErasedAtUtc] IS NULL AND CONVERT(VARBINARY(MAX), i.[Payload]) <> CONVERT(VARBINARY(MAX), r.[Payload]))
       OR CONVERT(VARBINARY(400), i.[MessageType]) <> CONVERT(VARBINARY(400), r.[MessageType]));
 
-    -- Each new job is stored by now, at the end of its key. They go as they are listed, so the last one of a key wins.
-    -- A schedule's run can be a duplicate, because its id comes from its time. It then replaces nothing.
+    -- 6. POINT the jobs' keys at their heads. Each new job is stored by now, at the end of its key, and the job that it
+    -- replaces goes first. A schedule's run has an id that comes from its time, so it can be a duplicate, and then replaces nothing.
     SET @n = (SELECT MIN(r.[n]) FROM @input AS r WHERE r.[Job] IS NOT NULL AND r.[Outcome] = N'added');
     WHILE @n IS NOT NULL
     BEGIN
-      SELECT @id = r.[Id], @key = r.[KeyDigest], @sequence = r.[Sequence], @job = r.[Job], @due = r.[DueAt],
-        @keepsTime = r.[KeepsTime],
-        @isTimer = IIF(r.[Source] COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%', 1, 0)
+      SELECT @id = r.[Id], @key = r.[KeyDigest], @sequence = r.[Sequence], @job = r.[Job], @due = r.[DueAt], @keepsTime = r.[KeepsTime]
       FROM @input AS r WHERE r.[n] = @n;
       DELETE FROM @waiting;
-      DELETE FROM @timers;
       DELETE FROM @replaced;
       -- This reads only the index. A lookup of the running job's row could deadlock with its mark.
       INSERT INTO @waiting ([Id])
       SELECT i.[Id] FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
       WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[State] = 0 AND i.[Sequence] < @sequence;
-
-      IF @isTimer = 1
-      BEGIN
-        -- The headers are read by the primary key, whose entry a mark does not change.
-        INSERT INTO @timers ([Id], [Sequence])
-        SELECT i.[Id], i.[Sequence] FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
-        WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[Sequence] < @sequence;
-        UPDATE t SET [Progress] = JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-schedule"'),
-          [Planned] = JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-scheduled-at"')
-        FROM @timers AS t INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = t.[Id];
-        -- A new timer goes on from where the key's last one was.
-        SET @progress = (SELECT TOP (1) t.[Progress] FROM @timers AS t ORDER BY t.[Sequence] DESC);
-        IF @job = N'replaces' AND @progress <> N'ended'
-          UPDATE i SET [Headers] = JSON_MODIFY(ISNULL(i.[Headers], N'{}'), '$."relaybox-schedule"', @progress)
-          FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @id;
-      END;
 
       -- Only a job that was never claimed may go. Any other may have called a provider under its id.
       IF @job = N'replaces' OR @replayOf IS NOT NULL
@@ -190,20 +186,16 @@ BEGIN
 
       IF @oldSequence IS NOT NULL
       BEGIN
-        -- A due job hands on its turn and its age, or a busy key would stay at the end of a backlog.
+        -- A due job hands on its place and its age, or a busy key would stay at the end of a backlog.
         SET @now = TODATETIMEOFFSET(SYSUTCDATETIME(), 0);
-        -- A timer's time has then come, so its run is owed, even if the new payload has other times.
-        SET @planned = (SELECT TOP (1) t.[Planned] FROM @timers AS t WHERE t.[Sequence] = @oldSequence);
         IF ISNULL(@oldDue, @now) <= @now AND (@due IS NULL OR @keepsTime = 1)
-          UPDATE i SET [Sequence] = @oldSequence, [CreatedAtUtc] = @oldCreated, [NextAttemptAtUtc] = @oldDue,
-            [Headers] = IIF(@planned IS NULL, i.[Headers], JSON_MODIFY(ISNULL(i.[Headers], N'{}'), '$."relaybox-scheduled-at"', @planned))
+          UPDATE i SET [Sequence] = @oldSequence, [CreatedAtUtc] = @oldCreated, [NextAttemptAtUtc] = @oldDue
           FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @id;
         ELSE IF @keepsTime = 1 AND @oldDue < @due
           UPDATE i SET [NextAttemptAtUtc] = @oldDue
           FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @id;
       END;
       IF @oldSequence IS NULL AND @job = N'yields' AND (EXISTS (SELECT 1 FROM @waiting AS w)
-        OR EXISTS (SELECT 1 FROM @timers AS t WHERE t.[Progress] = N'ended')
         OR EXISTS (
           SELECT 1 FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_blocking}}), FORCESEEK)
           WHERE i.[BlocksKey] = 1 AND i.[KeyDigest] = @key AND i.[State] = 3))
@@ -226,11 +218,5 @@ BEGIN
     IF XACT_STATE() = 1 ROLLBACK TRANSACTION relaybox_inbox_add;
     THROW;
   END CATCH;
-  IF @version IS NOT NULL
-    SELECT ISNULL(r.[Outcome], N'skipped') AS [outcome] FROM @input AS r ORDER BY r.[n];
-  ELSE
-    SELECT LOWER(CONVERT(NVARCHAR(36), a.[Result])) AS [id] FROM (
-      SELECT CASE r.[Outcome] WHEN N'added' THEN r.[Id] WHEN N'otherType' THEN ISNULL(r.[IfOtherType], r.[IfDiffers])
-        WHEN N'otherPayload' THEN r.[IfDiffers] END AS [Result] FROM @input AS r
-    ) AS a WHERE a.[Result] IS NOT NULL;
+  SELECT COALESCE(LOWER(CONVERT(NVARCHAR(36), r.[ScheduleId])), r.[Outcome], N'skipped') AS [outcome] FROM @input AS r ORDER BY r.[n];
 END;

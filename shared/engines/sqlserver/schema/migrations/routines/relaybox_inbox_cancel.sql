@@ -3,20 +3,21 @@
 --   `externalMessageId` or `partitionKey`  the first for an id, and the second for a `jobKey`
 --   `replayOf`  in a replay, the sequences of the replayed messages, lowest first. Only a keyed job that one of them or
 --               an earlier message has added may go. A message that ran late, as after a delay, is as early as its job
--- Release 0.18.0 passes no @version, and passes @jobs with a `jobKey`.
 --
 -- A claim skips locked rows. So a row that is still not due once the delete has locked it has not been claimed, and will
 -- not be until this transaction ends.
-CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_inbox_cancel] @message NVARCHAR(MAX), @jobs BIT = 0, @version INT = NULL
+CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_inbox_cancel] @message NVARCHAR(MAX), @version INT = NULL
 AS
 BEGIN
   SET NOCOUNT ON;
+  IF @version IS NULL THROW 51207, N'Relaybox: this database no longer serves this release. Deploy 0.19.0 or later', 1;
   IF @version <> 2 THROW 51206, N'Relaybox: relaybox_inbox_cancel does not know this version of the request', 1;
   IF @@TRANCOUNT = 0 THROW 51201, N'Relaybox: inbox.cancel needs a transaction', 1;
   DECLARE @outcome NVARCHAR(20) = N'unknown', @digest BINARY(32), @id UNIQUEIDENTIFIER, @due DATETIMEOFFSET, @deleted INT,
     @error INT, @got INT, @name NVARCHAR(255), @consumer NVARCHAR(200), @source NVARCHAR(200), @externalId NVARCHAR(300),
     @partitionKey NVARCHAR(200), @replayOf BIGINT, @jobId UNIQUEIDENTIFIER, @key BINARY(32), @tries INT,
-    @head UNIQUEIDENTIFIER, @sequence BIGINT, @type NVARCHAR(200), @lane BINARY(32), @state INT;
+    @head UNIQUEIDENTIFIER, @sequence BIGINT, @type NVARCHAR(200), @lane BINARY(32), @state INT,
+    @otherSource NVARCHAR(200), @ofSchedule BIT;
   DECLARE @keys TABLE ([KeyDigest] BINARY(32) NOT NULL PRIMARY KEY, [Source] NVARCHAR(200) NOT NULL);
   DECLARE @replayed TABLE ([Sequence] BIGINT NOT NULL);
   DECLARE @waiting TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY);
@@ -71,16 +72,18 @@ BEGIN
   -- Ordered messages have keys too, and no producer may remove those.
   IF @partitionKey IS NOT NULL AND @source COLLATE {{binary}} LIKE N'relaybox-job:%'
   BEGIN
-    -- A key names its job, and the timer of its schedule. A timer's source is 18 characters longer, and a type that is
-    -- too long for it has no timer.
-    INSERT INTO @keys ([KeyDigest], [Source])
-    SELECT {{inbox_key}}, g.[Source] FROM (SELECT @consumer AS [Consumer], @source AS [Source], @partitionKey AS [PartitionKey]) AS g;
+    -- A schedule and its runs share their key, under two sources. A schedule's source is 18 characters longer, so a type
+    -- that is too long for it has no schedule.
+    SET @ofSchedule = IIF(@source COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%', 1, 0);
     IF @jobId IS NULL AND DATALENGTH(@source) / 2 + 18 <= 200
-    BEGIN
-      SET @source = STUFF(@source, 1, LEN(N'relaybox-job:'), N'relaybox-job:relaybox.schedule:');
-      INSERT INTO @keys ([KeyDigest], [Source])
-      SELECT {{inbox_key}}, g.[Source] FROM (SELECT @consumer AS [Consumer], @source AS [Source], @partitionKey AS [PartitionKey]) AS g;
-    END;
+      SET @otherSource = STUFF(@source, 1, LEN(N'relaybox-job:'), N'relaybox-job:relaybox.schedule:');
+    IF @jobId IS NOT NULL AND @ofSchedule = 1
+      SET @otherSource = STUFF(@source, 1, LEN(N'relaybox-job:relaybox.schedule:'), N'relaybox-job:');
+    INSERT INTO @keys ([KeyDigest], [Source])
+    SELECT {{inbox_key}}, g.[Source] FROM (
+      SELECT @consumer AS [Consumer], @source AS [Source], @partitionKey AS [PartitionKey]
+      UNION ALL SELECT @consumer, @otherSource, @partitionKey
+    ) AS g WHERE g.[Source] IS NOT NULL;
 
     -- These are the steps of an add that replaces a job, without the new job.
     SET XACT_ABORT OFF;
@@ -108,17 +111,28 @@ BEGIN
         SET @key = (SELECT MIN(w.[KeyDigest]) FROM @keys AS w WHERE w.[KeyDigest] > @key);
       END;
 
+      -- A schedule's id stands for its whole key, until that schedule ends.
+      IF @ofSchedule = 1 AND EXISTS (
+        SELECT 1 FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK)
+        WHERE i.[Id] = @jobId AND 1 = CASE WHEN i.[ProcessedAtUtc] IS NULL THEN 1 ELSE 0 END
+      ) SET @jobId = NULL;
+
       SET @key = (SELECT MIN(w.[KeyDigest]) FROM @keys AS w);
       WHILE @key IS NOT NULL
       BEGIN
-        SELECT @source = w.[Source], @head = NULL, @sequence = 9223372036854775807 FROM @keys AS w WHERE w.[KeyDigest] = @key;
+        SELECT @ofSchedule = IIF(w.[Source] COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%', 1, 0), @head = NULL,
+          @sequence = 9223372036854775807
+        FROM @keys AS w WHERE w.[KeyDigest] = @key;
         DELETE FROM @waiting;
         INSERT INTO @waiting ([Id])
         SELECT i.[Id] FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
-        WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[State] = 0;
+        WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND (i.[State] = 0 OR @ofSchedule = 1);
+        -- A schedule always goes, except in a replay. A worker that has claimed it then writes nothing for it.
+        -- A job goes only if it was never claimed.
         DELETE i FROM @waiting AS w INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = w.[Id]
-        WHERE 1 = CASE WHEN i.[State] = 0 AND i.[LastError] IS NULL AND i.[Attempts] IS NULL AND i.[AttemptStartedAtUtc] IS NULL
-          AND ISNULL(i.[Replays], 0) = 0 AND (@jobId IS NULL OR i.[Id] = @jobId) AND (@replayOf IS NULL
+        WHERE 1 = CASE WHEN i.[Id] <> @jobId THEN 0 WHEN @ofSchedule = 1 THEN IIF(@replayOf IS NULL, 1, 0)
+          WHEN i.[State] = 0 AND i.[LastError] IS NULL AND i.[Attempts] IS NULL AND i.[AttemptStartedAtUtc] IS NULL
+          AND ISNULL(i.[Replays], 0) = 0 AND (@replayOf IS NULL
             OR TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) IN (SELECT p.[Sequence] FROM @replayed AS p)
             OR CASE WHEN JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-late"') IS NOT NULL THEN i.[Sequence]
               ELSE TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) END < @replayOf)
@@ -142,16 +156,11 @@ BEGIN
             [NextAttemptAtUtc] = IIF(@state = 3, NULL, @due)
           FROM {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE k.[KeyDigest] = @key;
           IF @jobId IS NULL SET @outcome = N'too-late';
-          -- A claimed timer may still add its run. This mark keeps it from adding its successor.
-          IF @source COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%' AND @replayOf IS NULL
-            AND (@jobId IS NULL OR @jobId = @head OR @outcome = N'cancelled')
-            UPDATE i SET [Headers] = N'{"relaybox-schedule":"ended"}'
-            FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @head;
         END;
         SET @key = (SELECT MIN(w.[KeyDigest]) FROM @keys AS w WHERE w.[KeyDigest] > @key);
       END;
 
-      -- Its job has been claimed, unless another transaction has replaced it while we waited for the key.
+      -- Its job has been claimed or has ended, unless another transaction has replaced it while we waited for the key.
       IF @jobId IS NOT NULL AND @outcome = N'unknown'
         SELECT @outcome = N'too-late' FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @jobId;
     END TRY

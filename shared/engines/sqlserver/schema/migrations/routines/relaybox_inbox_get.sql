@@ -1,6 +1,6 @@
 -- `inbox.get`. Takes a JSON array of messages, each as `relaybox_inbox_cancel` takes it, with its place `n`. Returns a JSON
 -- status or `null` for each, in that order. It refuses a @version that it does not know. Times are in milliseconds since 1970.
--- The unfinished timer of a schedule also has `nextAt`, and the obstacles of its runs' type. A finished timer is `null`.
+-- A schedule also has `schedule` and `nextAt`, and the obstacles of its runs' type. One that has ended is `null`.
 -- A producer's login calls it, so it returns no text that a handler, a sender or an operator wrote.
 --
 -- READCOMMITTED keeps no lock, at any isolation level of the caller. It reads row versions if they are on, and otherwise
@@ -20,8 +20,8 @@ BEGIN
   -- Those rows. MessageType is the type whose obstacles count.
   DECLARE @rows TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY, [ExternalMessageId] NVARCHAR(300) NOT NULL,
     [Consumer] NVARCHAR(200) NULL, [MessageType] NVARCHAR(200) NOT NULL, [KeyDigest] BINARY(32) NULL, [Sequence] BIGINT NULL,
-    [State] NVARCHAR(20) NOT NULL, [Attempts] BIGINT NOT NULL, [DueMs] BIGINT NOT NULL, [EndedMs] BIGINT NULL, [IsTimer] BIT NOT NULL,
-    [Progress] NVARCHAR(4000) NULL, [ScheduledAt] DATETIMEOFFSET NULL, [LaneDigest] BINARY(32) NULL, [Obstacle] NVARCHAR(20) NULL);
+    [State] NVARCHAR(20) NOT NULL, [Attempts] BIGINT NOT NULL, [DueMs] BIGINT NOT NULL, [EndedMs] BIGINT NULL, [IsSchedule] BIT NOT NULL,
+    [IsBroken] BIT NOT NULL, [Progress] NVARCHAR(4000) NULL, [ScheduledAt] DATETIMEOFFSET NULL, [LaneDigest] BINARY(32) NULL, [Obstacle] NVARCHAR(20) NULL);
 
   -- A lock timeout would otherwise end only its own statement.
   BEGIN TRY
@@ -43,7 +43,7 @@ BEGIN
       AND CONVERT(VARBINARY(400), ISNULL(i.[Consumer], N'')) = CONVERT(VARBINARY(400), a.[Consumer])
       AND CONVERT(VARBINARY(600), i.[ExternalMessageId]) = CONVERT(VARBINARY(600), a.[ExternalMessageId]) THEN 1 ELSE 0 END;
 
-    -- The statements share no snapshot. A key's job can be replaced, or its timer succeeded, before its row is read, and the
+    -- The statements share no snapshot. A key's job can be replaced before its row is read, and the
     -- key would seem to have none. So each key is looked up again until its newest job is the one that was read.
     WHILE @tries < 10
     BEGIN
@@ -58,7 +58,7 @@ BEGIN
       IF @@ROWCOUNT = 0 AND @tries > 0 BREAK;
 
       INSERT INTO @rows ([Id], [ExternalMessageId], [Consumer], [MessageType], [KeyDigest], [Sequence], [State], [Attempts], [DueMs],
-        [EndedMs], [IsTimer], [Progress], [ScheduledAt])
+        [EndedMs], [IsSchedule], [IsBroken], [Progress], [ScheduledAt])
       SELECT i.[Id], i.[ExternalMessageId], i.[Consumer], i.[MessageType], i.[KeyDigest], i.[Sequence],
         CASE WHEN i.[State] = 2 THEN N'processed' WHEN i.[State] = 3 THEN N'failed' WHEN i.[State] = 4 THEN N'discarded'
           WHEN i.[FinalAttempt] IS NOT NULL OR (i.[State] = 1 AND i.[LockedUntilUtc] > @now) THEN N'running' ELSE N'waiting' END,
@@ -67,6 +67,7 @@ BEGIN
         DATEDIFF_BIG(millisecond, @epoch, ISNULL(i.[NextAttemptAtUtc], i.[CreatedAtUtc])),
         CASE WHEN i.[State] >= 2 THEN DATEDIFF_BIG(millisecond, @epoch, i.[ProcessedAtUtc]) END,
         IIF(i.[PartitionKey] IS NOT NULL AND i.[Source] COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%', 1, 0),
+        IIF(i.[LastError] LIKE N'The schedule of % has no next time: %', 1, 0),
         JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-schedule"'),
         TRY_CONVERT(DATETIMEOFFSET, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-scheduled-at"'))
       FROM (SELECT a.[Id] FROM @asked AS a WHERE a.[Id] IS NOT NULL EXCEPT SELECT r.[Id] FROM @rows AS r) AS u
@@ -74,8 +75,9 @@ BEGIN
       SET @tries += 1;
     END;
 
-    DELETE FROM @rows WHERE [IsTimer] = 1 AND ([State] NOT IN (N'waiting', N'running') OR [Progress] = N'ended');
-    UPDATE @rows SET [MessageType] = SUBSTRING([MessageType], LEN(N'relaybox.schedule:') + 1, 200), [KeyDigest] = NULL WHERE [IsTimer] = 1;
+    -- FOR 0.19.0: its cancel has marked a claimed schedule as `ended`.
+    DELETE FROM @rows WHERE [IsSchedule] = 1 AND ([State] NOT IN (N'waiting', N'running') OR [Progress] = N'ended');
+    UPDATE @rows SET [MessageType] = SUBSTRING([MessageType], LEN(N'relaybox.schedule:') + 1, 200), [KeyDigest] = NULL WHERE [IsSchedule] = 1;
     UPDATE @rows SET [LaneDigest] = {{inbox_lane}} WHERE [State] = N'waiting';
 
     -- The key's head, if that is an earlier row.
@@ -107,7 +109,9 @@ BEGIN
   SELECT CASE WHEN r.[Id] IS NULL THEN N'null' ELSE (
     SELECT r.[ExternalMessageId] AS [id], r.[State] AS [state], r.[Attempts] AS [attempts],
       CASE WHEN r.[State] = N'waiting' THEN r.[DueMs] END AS [dueAt], r.[EndedMs] AS [endedAt],
-      CASE WHEN r.[IsTimer] = 1 THEN ISNULL(DATEDIFF_BIG(millisecond, @epoch, r.[ScheduledAt]), r.[DueMs]) END AS [nextAt],
+      CASE WHEN r.[IsSchedule] = 0 THEN NULL WHEN r.[IsBroken] = 1 THEN N'broken' WHEN r.[ScheduledAt] IS NULL THEN N'saved' ELSE N'planned' END AS [schedule],
+      CASE WHEN r.[IsSchedule] = 0 THEN NULL WHEN r.[IsBroken] = 1 OR r.[ScheduledAt] IS NULL THEN r.[DueMs]
+        ELSE DATEDIFF_BIG(millisecond, @epoch, r.[ScheduledAt]) END AS [nextAt],
       r.[Obstacle] AS [obstacle]
     FOR JSON PATH, WITHOUT_ARRAY_WRAPPER) END AS [status]
   FROM @asked AS a LEFT JOIN @rows AS r ON r.[Id] = a.[Id] ORDER BY a.[n];

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { timesAround } from '../../../../shared/inbox/timers/schedule.ts';
+import { timesAround } from '../../../../shared/inbox/schedules/schedule.ts';
 
 test('the times around a moment are those that a walk finds, for any gaps', () => {
   const all = Array.from({ length: 60 }, (_, n) => n ** 3 + 7 * (n % 5) + 1).sort((a, b) => a - b);
@@ -34,7 +34,7 @@ test("a year's missed minutes take few calls", () => {
 });
 
 test.each([(after: Date) => after, () => new Date(Number.NaN), () => 5, () => new Date(8e15)])(
-  'a time that no timer can wait for is an error: %s',
+  'a time that no schedule can wait for is an error: %s',
   (next) => {
     expect(() => timesAround({ next } as never, 0, 10)).toThrow('must return a Date that is later');
   },

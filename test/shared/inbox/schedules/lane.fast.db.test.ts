@@ -133,8 +133,8 @@ describe("a key's schedule", () => {
           '0s',
           inboxHandler({ messageType: 'digest', schedule: () => atSeven({ zone: 'Mars' }) }, note),
         );
-      for (const zone of ['Asia/Tokyo', 'America/New_York']) await add({ payload: { zone } });
-      expect([await runAfter('0s'), await runAfter('5h')]).toEqual([['02T07:00'], ['02T07:00', '02T12:00']]);
+      for (const zone of ['America/New_York', 'Asia/Tokyo']) await add({ payload: { zone } });
+      expect([await runAfter('0s'), await runAfter('15h')]).toEqual([['02T07:00'], ['02T07:00', '02T22:00']]);
     },
   );
 
@@ -154,14 +154,44 @@ describe("a key's schedule", () => {
   });
 
   test.each([
-    ['a cancel', cancel, []],
-    ['an add', () => add({ payload: { zone: 'Asia/Tokyo' } }), ['02T22:00']],
-    [
-      'a cancel and an add',
-      () => cancel().then(() => add({ payload: { zone: 'Asia/Tokyo' } })),
-      ['02T22:00'],
-    ],
-  ])('follows %s that meets its claimed timer', async (_, change, later) => {
+    ['later', 9, ['02T09:00', '03T09:00']],
+    ['earlier', 5, ['02T07:00', '03T05:00']],
+  ])('runs once on the day on which a release moves it to a %s hour', async (_, hour, expected) => {
+    const moved = inboxHandler({ messageType: 'digest', schedule: () => cron(`0 ${hour} * * *`, 'UTC') }, note);
+    await add();
+    await runAfter('0s');
+    for (const time of ['20h', '2h', '1d'] as const) await runAfter(time, moved);
+    expect(runs).toEqual(expected);
+  });
+
+  test('keeps one id and one row through runs and changes, and ends by that id', async () => {
+    const { id } = await add();
+    for (const _ of [1, 2]) await runAfter('1d');
+    const again = { ...key, payload: { zone: 'Asia/Tokyo' }, repeat: true };
+    expect(await request(({ inbox }) => inbox.add([again, again]))).toEqual(Array(2).fill({ id, added: true }));
+    const count = ofEngine({
+      postgres: 'SELECT count(*)::int AS n FROM inbox_messages',
+      sqlserver: 'SELECT COUNT(*) AS n FROM InboxMessages',
+    });
+    expect(await box.query(count)).toEqual([{ n: runs.length + 1 }]);
+    expect(await request(({ inbox }) => inbox.cancel({ id }))).toBe('cancelled');
+    expect(await runAfter('2d')).toEqual(['02T07:00', '03T07:00']);
+  });
+
+  test('is not ended by the id of an earlier one that has run out', async () => {
+    const over = inboxHandler({ messageType: 'digest', schedule: () => ({ next: () => undefined }) }, note);
+    const { id } = await add();
+    await runAfter('0s', over);
+    await add();
+    expect(await request(({ inbox }) => inbox.cancel({ id }))).toBe('too-late');
+    expect(await runAfter('1d')).toEqual(['02T07:00']);
+  });
+
+  test.each([
+    ['a cancel', cancel, [], []],
+    ['an add', () => add({ payload: { zone: 'Asia/Tokyo' } }), ['02T07:00'], ['02T22:00']],
+    ['a cancel and an add', () => cancel().then(() => add({ payload: { zone: 'Asia/Tokyo' } })), [], ['02T22:00']],
+  ])('follows %s that comes while a worker holds it', async (_, change, first, later) => {
     const changes = [change];
     const validate = async (value: unknown) => {
       await changes.pop()?.();
@@ -170,12 +200,12 @@ describe("a key's schedule", () => {
     const schema = { '~standard': { version: 1, vendor: 'own', validate } } as const;
     const handler = inboxHandler({ messageType: 'digest', schema, schedule: atSeven }, note);
     await add();
-    expect(await runAfter('1d', handler)).toEqual(['02T07:00']);
-    expect(await runAfter('1d', handler)).toEqual(['02T07:00', ...later]);
+    expect(await runAfter('1d', handler)).toEqual(first);
+    expect(await runAfter('1d', handler)).toEqual([...first, ...later]);
     expect((await get())?.nextAt === undefined).toBe(later.length === 0);
   });
 
-  test('that is broken leaves one notice, and owes its run even if it is added again', async () => {
+  test('that is broken is reported once, and owes its run even if it is added again', async () => {
     let isBroken = false;
     const schedule = (payload: { zone: string }) => atSeven(isBroken ? { zone: 'Mars' } : payload);
     const handler = inboxHandler({ messageType: 'digest', schedule }, note);
@@ -186,11 +216,21 @@ describe("a key's schedule", () => {
     await add();
     await runAfter('0s', handler);
     expect(await box.failed()).toMatchObject([
-      { reason: expect.stringMatching(/digest for the key "t1".*Mars/) },
+      { ...key, outcome: 'failed', reason: expect.stringMatching(/digest for the key "t1".*Mars/) },
     ]);
     expect(box.logs.filter(({ event }) => event === 'MessageFailed')).toHaveLength(1);
     isBroken = false;
     expect(await runAfter('1h', handler)).toEqual(['02T07:00']);
+    expect(await box.failed()).toEqual([]);
+  });
+
+  test('that a release has broken for a moment is back a minute after the rollback', async () => {
+    const broken = inboxHandler({ messageType: 'digest', schedule: () => atSeven({ zone: 'Mars' }) }, note);
+    await add();
+    await runAfter('0s');
+    await runAfter('19h', broken);
+    expect(await get()).toMatchObject({ schedule: 'broken' });
+    expect(await runAfter('1m')).toEqual(['02T07:00']);
   });
 
   test.each([
@@ -218,14 +258,16 @@ describe("a key's schedule", () => {
 
   test('has a status before and after its first run', async () => {
     await add();
+    expect(await get()).toMatchObject({ state: 'waiting', schedule: 'saved', nextAt: expect.any(Date) });
     await runAfter('0s');
     expect(await get()).toMatchObject({
+      schedule: 'planned',
       state: 'waiting',
       attempts: 0,
       nextAt: new Date('2035-01-02T07:00Z'),
     });
     await runAfter('1d');
-    expect(await get()).toMatchObject({ state: 'processed', nextAt: new Date('2035-01-03T07:00Z') });
+    expect(await get()).toMatchObject({ state: 'processed', schedule: 'planned', nextAt: new Date('2035-01-03T07:00Z') });
   });
 
   test('is neither started nor ended by a replay', async () => {
@@ -298,7 +340,7 @@ test('schedules go by a Date that is set back after the box was made', async () 
   expect(await runAfter('1d')).toEqual(['11T07:00']);
 });
 
-test("a sender's message of the timers' type starts no schedule", async () => {
+test("a sender's message of the schedules' type starts no schedule", async () => {
   const values = `'shop', '1', 'relaybox.schedule:digest', '{"zone":"UTC"}'`;
   await box.query(
     ofEngine({
@@ -324,7 +366,7 @@ test.each([
   await expect(add(more as object)).rejects.toMatchObject({ name: 'MessageRefused', field });
 });
 
-test('a handler refuses a text as its schedule, and a type that is too long for its timers', () => {
+test('a handler refuses a text as its schedule, and a type that is too long for one', () => {
   expect(() => fixed('0 3 * * *' as never)).toThrow("from 'relaybox/schedule'");
   expect(() => inboxHandler({ messageType: 'x'.repeat(170), schedule: atSeven }, note)).toThrow(
     'at most 169',
@@ -333,8 +375,9 @@ test('a handler refuses a text as its schedule, and a type that is too long for 
 
 test('testTools lists, finds and cancels a schedule under its own type', async () => {
   const { inbox, received } = testTools();
-  await inbox.add({ ...key, payload: 1, repeat: true });
-  expect(received()).toMatchObject([key]);
-  expect(await inbox.get(key)).toMatchObject({ state: 'waiting', nextAt: expect.any(Date) });
+  const { id } = await inbox.add({ ...key, payload: 1, repeat: true });
+  expect(await inbox.add({ ...key, payload: 2, repeat: true })).toEqual({ id, added: true });
+  expect(received()).toMatchObject([{ ...key, payload: 2 }]);
+  expect(await inbox.get(key)).toMatchObject({ state: 'waiting', schedule: 'saved', nextAt: expect.any(Date) });
   expect([await inbox.cancel(key), await inbox.get(key)]).toEqual(['cancelled', undefined]);
 });

@@ -12,7 +12,7 @@ const entry = fileURLToPath(new URL('children/keeps-schedule.ts', import.meta.ur
 const HOUR_MS = 3_600_000;
 const inbox = postgresInbox();
 
-test('a kill at any statement of a timer or its run loses no run, doubles none and undoes no cancel', async () => {
+test('a kill at any statement of a schedule or its run loses no run, doubles none and undoes no cancel', async () => {
   const db = await postgres.createDatabase();
   const host = new FunctionHost({ onLog: () => undefined });
   onTestFinished(() => host.stop().then(() => db.drop()));
@@ -26,7 +26,7 @@ test('a kill at any statement of a timer or its run loses no run, doubles none a
   const first = Date.now() - HOUR_MS;
   const keys = ['kept', 'cancelled', 'saved'].map((jobKey) => ({ messageType: 'fee', jobKey }));
   const [kept, cancelled, saved] = keys.map((key) => ({ ...key, payload: { first }, repeat: true }));
-  /** What each kill has left: the numbers of claimed timers, of runs and of their effects. */
+  /** What each kill has left: the numbers of claimed schedules, of runs and of their effects. */
   const stages = new Set<string>();
   for (let [dieAt, killed] = [1, true]; killed; dieAt++) {
     await db.clear();
