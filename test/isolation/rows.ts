@@ -1,6 +1,7 @@
 /** The rows that a schedule starts with, and those that it ends with. */
 import { messageId } from '../../shared/message/id.ts';
 import { State } from '../../shared/message/message.ts';
+import { isScheduleType } from '../../shared/message/schedule.ts';
 import type { Columns, Row } from '../support/engine/gateway.ts';
 import type { EngineDatabase } from '../support/engine/test-engine.ts';
 import { secondsFromNow } from '../support/engine/values.ts';
@@ -32,7 +33,7 @@ export interface Seen {
   readonly state: string;
   readonly attempts: number;
   readonly lostLeases: number;
-  /** Its next attempt is in the future, or its type is throttled. */
+  /** Its next attempt is in the future, or its type is throttled. A schedule's retry counts, though it is seconds away. */
   readonly waits: boolean;
   readonly blocksKey: unknown;
 }
@@ -63,15 +64,16 @@ export async function arrange(db: EngineDatabase, consumer: string, given: reado
   for (const { box, name, key = null, type = 'note', columns } of given) {
     const row = { id: idOf(name), message_type: type, partition_key: key, ...columns };
     if (box === 'outbox') await db.insert(box, { ...row, destination: DESTINATION });
-    else await db.insert(box, { ...row, consumer, source: SOURCE, external_message_id: name });
+    else await db.insert(box, { consumer, source: SOURCE, external_message_id: name, ...row });
   }
   const keyed = given.filter(({ box, key }) => box === 'inbox' && key !== undefined);
   const standing = keyed.length > 0 ? await db.rows('inbox', { state: [0, 1, 3] }) : [];
   for (const [key, [head]] of Map.groupBy(standing, (row) => row.partition_key)) {
     if (key === null || !head) continue;
     await db.insert('keys', {
+      ...(isScheduleType(String(head.message_type)) && { next_attempt_at_utc: head.next_attempt_at_utc }),
       consumer,
-      source: SOURCE,
+      source: String(head.source),
       partition_key: String(key),
       head_sequence: String(head.sequence),
       head_type: String(head.message_type),
@@ -92,17 +94,19 @@ export async function messagesIn(db: EngineDatabase): Promise<Seen[]> {
   });
   const seen = [...inbox, ...outbox].map((row: Partial<Row<'inbox'>>): Seen => {
     const inInbox = 'lost_leases' in row;
+    const isSchedule = isScheduleType(String(row.message_type));
     const expired = Date.parse(String(row.locked_until_utc)) < Date.now() - FAR_MS;
     return {
       box: inInbox ? 'inbox' : 'outbox',
       name: named(String(inInbox ? row.external_message_id : row.id)),
-      key: row.partition_key,
+      key: isSchedule ? `schedule of ${row.partition_key}` : row.partition_key,
       type: String(row.message_type),
       payload: row.payload,
       state: expired ? 'Expired' : String(Object.keys(State)[Number(row.state)]),
       attempts: Number(row.retry_count),
       lostLeases: inInbox ? Number(row.lost_leases) : 0,
       waits:
+        (isSchedule && row.state === State.Pending && Number(row.retry_count) > 0) ||
         Date.parse(String(row.next_attempt_at_utc)) > Date.now() + FAR_MS ||
         throttled.some(({ type }) => type === row.message_type),
       blocksKey: row.blocks_key,

@@ -1,7 +1,7 @@
 import type { Operation } from './operations/index.ts';
 import { type Actor, Play } from './play.ts';
 import { brokenPromises, type Ending, endingOf } from './promises.ts';
-import { overdue } from './rows.ts';
+import { named, overdue } from './rows.ts';
 import type { Stage } from './stage.ts';
 
 export type Pair = readonly [Operation, Operation];
@@ -86,5 +86,5 @@ function outcomeOf([one, other]: readonly Actor[], { messages, done }: Ending): 
   // An operation beside itself has no first and second.
   if (one?.operation === other?.operation) answers.sort();
   const rows = messages.map((message) => Object.values(message).join(' '));
-  return [...answers, ...rows, done.inbox.toSorted(), done.outbox.toSorted()].join(' | ');
+  return [...answers, ...rows, done.inbox.map(named).sort(), done.outbox.toSorted()].join(' | ');
 }

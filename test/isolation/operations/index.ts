@@ -3,6 +3,7 @@ import { inboxOperations } from './inbox.ts';
 import { jobOperations } from './jobs.ts';
 import type { Operation } from './operation.ts';
 import { outboxOperations } from './outbox.ts';
+import { scheduleOperations } from './schedules.ts';
 import { sharedRowOperations } from './shared-row.ts';
 
 export { meet, type Operation } from './operation.ts';
@@ -14,4 +15,5 @@ export const operations: readonly Operation[] = [
   ...eraseOperations,
   ...sharedRowOperations,
   ...jobOperations,
+  ...scheduleOperations,
 ];
