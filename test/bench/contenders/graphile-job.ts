@@ -7,9 +7,14 @@ export const QUIET = { logger: new Logger(() => () => {}), parsedCronItems: [], 
 /** Whether a job that is run again can write its row twice. The tuned task sends BEGIN along with its first statement. */
 export type Guarantee = 'once' | 'once, tuned' | 'can write twice';
 
-/** Besides the slots, one connection listens and one fetches. graphile-worker warns of a pool without error handlers. */
+/** Besides the slots, one connection listens and one fetches. */
 export function graphilePool(connectionString: string, slots: number): pg.Pool {
-  const pool = new pg.Pool({ connectionString, max: slots + 2, idleTimeoutMillis: 0 });
+  return lastingPool(connectionString, slots + 2);
+}
+
+/** It keeps its connections. graphile-worker warns of a pool without error handlers. */
+export function lastingPool(connectionString: string, max: number): pg.Pool {
+  const pool = new pg.Pool({ connectionString, max, idleTimeoutMillis: 0 });
   const ignore = () => {};
   return pool.on('error', ignore).on('connect', (client) => client.on('error', ignore));
 }

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import { runMigrations } from 'graphile-worker';
-import pg from 'pg';
+import { makeWorkerUtils, runMigrations } from 'graphile-worker';
+import type pg from 'pg';
 import { postgresInbox } from '../../../shared/engines/postgres/index.ts';
-import { QUIET } from '../contenders/graphile-job.ts';
+import { lastingPool, QUIET } from '../contenders/graphile-job.ts';
 import {
   type Bench,
   chunks,
@@ -23,11 +23,14 @@ const LARGE = { text: 'x'.repeat(100_000) };
 /** A prime, so that the moves visit all keys, and no key follows its neighbour. */
 const STRIDE = 7_919;
 
+type Add = (keys: readonly string[], body: object, sendAt: Date) => Promise<unknown>;
+
 /** A queue that replaces the waiting job of a key. */
 interface Queue {
   readonly table: string;
   create(bench: Bench): Promise<string>;
-  add(client: pg.Client, keys: readonly string[], body: object, sendAt: Date): Promise<unknown>;
+  /** `client` is the only connection of `pool`, so a call on either joins its transaction. */
+  open(client: pg.PoolClient, pool: pg.Pool): Promise<Add>;
 }
 
 const inbox = postgresInbox();
@@ -35,10 +38,10 @@ const inbox = postgresInbox();
 const relaybox: Queue = {
   table: 'inbox_messages',
   create: (bench) => bench.database(),
-  add: (client, keys, body, sendAt) =>
+  open: async (client) => (keys, payload, sendAt) =>
     inbox.add(
       client,
-      keys.map((jobKey) => ({ messageType: 'renewal.due', jobKey, payload: body, sendAt })),
+      keys.map((jobKey) => ({ messageType: 'renewal.due', jobKey, payload, sendAt })),
     ),
 };
 
@@ -49,13 +52,11 @@ const graphile: Queue = {
     await runMigrations({ connectionString, ...QUIET });
     return connectionString;
   },
-  add: (client, keys, body, sendAt) =>
-    client.query(
-      `SELECT count(*) FROM graphile_worker.add_jobs(ARRAY(
-         SELECT ('renewal', $2::json, NULL, $3::timestamptz, NULL, key, NULL, NULL)::graphile_worker.job_spec
-         FROM unnest($1::text[]) AS key))`,
-      [keys, body, sendAt],
-    ),
+  async open(_, pgPool) {
+    const utils = await makeWorkerUtils({ pgPool, ...QUIET });
+    return (keys, payload, runAt) =>
+      utils.addJobs(keys.map((jobKey) => ({ identifier: 'renewal', jobKey, payload, runAt })));
+  },
 };
 
 /** How long it takes to move a waiting job to another time, with `jobKey` and with graphile-worker's job key. */
@@ -89,14 +90,16 @@ export const scenario: Scenario = async (bench) => {
 async function waiting(bench: Bench, queue: Queue, count: number) {
   const url = await queue.create(bench);
   const admin = poolFor(bench, url);
-  const client = new pg.Client(url);
-  await client.connect();
-  bench.defer(() => client.end());
+  const pool = lastingPool(url, 1);
+  bench.defer(() => pool.end());
+  const client = await pool.connect();
+  client.release();
+  const addJobs = await queue.open(client, pool);
 
   async function add(numbers: readonly number[], body: object): Promise<number> {
     const keys = numbers.map((n) => `subscription-${n}`);
     await client.query('BEGIN');
-    const ms = await elapsedMs(() => queue.add(client, keys, body, new Date(Date.now() + HOUR_MS)));
+    const ms = await elapsedMs(() => addJobs(keys, body, new Date(Date.now() + HOUR_MS)));
     await client.query('COMMIT');
     return ms;
   }
