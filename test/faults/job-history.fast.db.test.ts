@@ -20,7 +20,12 @@ test.each(seeds)('every claim, cancel, status and run agrees with the ledger (se
 // These check the ledger itself, so one engine is enough.
 test.runIf(engine.name === 'postgres').each([
   ['inbox_add', 'postpones each job', 'WHEN m."keepsTime" THEN', 'WHEN false THEN'],
-  ['inbox_cancel', 'spares a claimed schedule', 'THEN replayed IS NULL', 'THEN replayed IS NULL AND i.state = 0'],
+  [
+    'inbox_cancel',
+    'spares a claimed schedule',
+    'THEN replayed IS NULL',
+    'THEN replayed IS NULL AND i.state = 0',
+  ],
   ['inbox_get', "names a key's oldest job", 'ORDER BY m.sequence DESC', 'ORDER BY m.sequence'],
   ['schedule_save', 'forgets a time that has come', 'WHEN owes THEN i.headers', 'WHEN false THEN i.headers'],
   ['schedule_save', 'hides from the worker', 'sequence = sequences[m.n + 1],', ''],

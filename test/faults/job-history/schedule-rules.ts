@@ -46,7 +46,9 @@ export function expectedMove(progress: Progress, plan: Plan, release: Release, n
   if (release.isBroken || plan.zone === 'Mars') return 'broken';
   const { shiftMs } = release;
   const timesIn = (from: number, to: number) =>
-    timesOf(plan, from - shiftMs, Math.min(to, plan.until ?? Infinity) - shiftMs).map((time) => time + shiftMs);
+    timesOf(plan, from - shiftMs, Math.min(to, plan.until ?? Infinity) - shiftMs).map(
+      (time) => time + shiftMs,
+    );
   const { planned, after, savedAt } = progress;
   const [next, nextButOne] = timesIn(now, now + AHEAD_MS);
 
@@ -59,11 +61,17 @@ export function expectedMove(progress: Progress, plan: Plan, release: Release, n
     const merges = missed.length > 1 || planned !== undefined;
     return { run: latest, next, after: latest, rule: merges ? 'missed times merge' : undefined };
   }
-  if (planned === undefined || after === undefined || next === undefined) return { run: planned, next, after: start };
+  if (planned === undefined || after === undefined || next === undefined)
+    return { run: planned, next, after: start };
 
   // A planned time that the schedule no longer has gives way to its nearest time, if that is under half a period later.
   const delay = next - planned;
   const isNearest = timesIn(Math.max(after, planned - delay), planned).length === 0;
   const givesWay = isNearest && nextButOne !== undefined && delay < (nextButOne - next) / 2;
-  return { run: givesWay ? undefined : planned, next, after: start, rule: givesWay ? 'a time gives way' : undefined };
+  return {
+    run: givesWay ? undefined : planned,
+    next,
+    after: start,
+    rule: givesWay ? 'a time gives way' : undefined,
+  };
 }

@@ -157,7 +157,10 @@ describe("a key's schedule", () => {
     ['later', 9, ['02T09:00', '03T09:00']],
     ['earlier', 5, ['02T07:00', '03T05:00']],
   ])('runs once on the day on which a release moves it to a %s hour', async (_, hour, expected) => {
-    const moved = inboxHandler({ messageType: 'digest', schedule: () => cron(`0 ${hour} * * *`, 'UTC') }, note);
+    const moved = inboxHandler(
+      { messageType: 'digest', schedule: () => cron(`0 ${hour} * * *`, 'UTC') },
+      note,
+    );
     await add();
     await runAfter('0s');
     for (const time of ['20h', '2h', '1d'] as const) await runAfter(time, moved);
@@ -168,7 +171,9 @@ describe("a key's schedule", () => {
     const { id } = await add();
     for (const _ of [1, 2]) await runAfter('1d');
     const again = { ...key, payload: { zone: 'Asia/Tokyo' }, repeat: true };
-    expect(await request(({ inbox }) => inbox.add([again, again]))).toEqual(Array(2).fill({ id, added: true }));
+    expect(await request(({ inbox }) => inbox.add([again, again]))).toEqual(
+      Array(2).fill({ id, added: true }),
+    );
     const count = ofEngine({
       postgres: 'SELECT count(*)::int AS n FROM inbox_messages',
       sqlserver: 'SELECT COUNT(*) AS n FROM InboxMessages',
@@ -190,7 +195,12 @@ describe("a key's schedule", () => {
   test.each([
     ['a cancel', cancel, [], []],
     ['an add', () => add({ payload: { zone: 'Asia/Tokyo' } }), ['02T07:00'], ['02T22:00']],
-    ['a cancel and an add', () => cancel().then(() => add({ payload: { zone: 'Asia/Tokyo' } })), [], ['02T22:00']],
+    [
+      'a cancel and an add',
+      () => cancel().then(() => add({ payload: { zone: 'Asia/Tokyo' } })),
+      [],
+      ['02T22:00'],
+    ],
   ])('follows %s that comes while a worker holds it', async (_, change, first, later) => {
     const changes = [change];
     const validate = async (value: unknown) => {
@@ -267,7 +277,11 @@ describe("a key's schedule", () => {
       nextAt: new Date('2035-01-02T07:00Z'),
     });
     await runAfter('1d');
-    expect(await get()).toMatchObject({ state: 'processed', schedule: 'planned', nextAt: new Date('2035-01-03T07:00Z') });
+    expect(await get()).toMatchObject({
+      state: 'processed',
+      schedule: 'planned',
+      nextAt: new Date('2035-01-03T07:00Z'),
+    });
   });
 
   test('is neither started nor ended by a replay', async () => {
@@ -378,6 +392,10 @@ test('testTools lists, finds and cancels a schedule under its own type', async (
   const { id } = await inbox.add({ ...key, payload: 1, repeat: true });
   expect(await inbox.add({ ...key, payload: 2, repeat: true })).toEqual({ id, added: true });
   expect(received()).toMatchObject([{ ...key, payload: 2 }]);
-  expect(await inbox.get(key)).toMatchObject({ state: 'waiting', schedule: 'saved', nextAt: expect.any(Date) });
+  expect(await inbox.get(key)).toMatchObject({
+    state: 'waiting',
+    schedule: 'saved',
+    nextAt: expect.any(Date),
+  });
   expect([await inbox.cancel(key), await inbox.get(key)]).toEqual(['cancelled', undefined]);
 });
