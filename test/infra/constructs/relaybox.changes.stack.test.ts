@@ -1,4 +1,4 @@
-/** The changes that docs/production.md and the synth's findings advise, made to a stack that is already deployed. */
+/** The changes that the manual and the synth's findings advise, made to a stack that is already deployed. */
 import { createHash } from 'node:crypto';
 import {
   Duration,
