@@ -48,7 +48,7 @@ const without = <Store extends object>(store: Store, ...names: string[]): Store 
 test("the guide's functions carry a message the whole way, and handle a redelivery once", async () => {
   const queue = await ordersQueue();
   const { outbox, inbox, relay, ingest, invoice, email } = await import(
-    `${extract('use-your-own-store')}/functions.ts`
+    `${extract('use-your-own-publisher')}/functions.ts`
   );
   const [kept, undone] = [row(), row()];
   for (const [each, end] of [
