@@ -2,11 +2,12 @@ import { EntitySchema, MikroORM, type Options } from '@mikro-orm/postgresql';
 import { DataTypes, Sequelize } from 'sequelize';
 import { DataSource, EntitySchema as TypeOrmEntity } from 'typeorm';
 import { expect, inject, onTestFinished, test } from 'vitest';
-import { FileRecord } from '../../../shared/migrations/apply/record.ts';
-import { testRelaybox } from '../../../shared/testing/index.ts';
-import { cli } from '../../support/cli.ts';
-import { moduleOf } from '../../support/recipes.ts';
+import { FileRecord } from '../../shared/migrations/apply/record.ts';
+import { testRelaybox } from '../../shared/testing/index.ts';
+import { cli } from '../support/cli.ts';
+import { extract } from '../support/guides.ts';
 
+const block = (file: string) => import(`${extract('../migrations')}/${file}`);
 const columns = { id: { type: 'text', primary: true } } as const;
 
 async function mikroOrm(clientUrl: string, options: Partial<Options> = {}) {
@@ -16,8 +17,8 @@ async function mikroOrm(clientUrl: string, options: Partial<Options> = {}) {
 }
 
 const tools = {
-  "MikroORM with the recipe's settings": async (url: string) =>
-    mikroOrm(url, (await moduleOf('schema-tools', 'mikro-orm.config.ts')).default),
+  "MikroORM with the manual's settings": async (url: string) =>
+    mikroOrm(url, (await block('mikro-orm.config.ts')).default),
   async TypeORM(url: string) {
     const entities = [new TypeOrmEntity({ name: 'orders', columns })];
     await (
@@ -62,7 +63,7 @@ test("MikroORM's defaults drop the tables of another schema, and migrate creates
   expect(await objects()).toEqual(before);
 });
 
-test("the recipe's lists and patterns cover every table and sequence", async () => {
+test("the manual's lists and patterns cover every table and sequence", async () => {
   const { box } = await installed('public');
   await box.query(new FileRecord('public', 'Tables').createSql());
   const names = async (kind: string) =>
@@ -74,11 +75,11 @@ test("the recipe's lists and patterns cover every table and sequence", async () 
     )
       .map(({ relname }) => relname)
       .sort();
-  const prisma = (await moduleOf('schema-tools', 'prisma.config.ts')).default;
+  const prisma = (await block('prisma.config.ts')).default;
   expect(prisma.tables.external.sort()).toEqual((await names('r')).map((name) => `public.${name}`));
-  const sequences = Object.values(await moduleOf('schema-tools', 'relaybox-sequences.ts'));
+  const sequences = Object.values(await block('relaybox-sequences.ts'));
   expect(sequences.map(({ seqName }) => seqName).sort()).toEqual(await names('S'));
-  const { tablesFilter } = (await moduleOf('schema-tools', 'drizzle.config.ts')).default;
+  const { tablesFilter } = (await block('drizzle.config.ts')).default;
   const prefixes = tablesFilter.map((pattern: string) => pattern.slice(1, -1));
   expect((await names('r')).filter((name) => !prefixes.some((each) => name.startsWith(each)))).toEqual([]);
 });
