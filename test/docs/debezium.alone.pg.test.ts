@@ -4,7 +4,7 @@ import { createIngest, type Mapping } from '../../shared/lambda/postgres/index.t
 import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { testRelaybox } from '../../shared/testing/index.ts';
 import { type Change, cloudEvent, ownFormat } from '../events/debezium.ts';
-import { moduleOf } from '../support/recipes.ts';
+import { extract } from '../support/guides.ts';
 import { watchWarnings } from '../support/warnings.ts';
 
 const box = await testRelaybox({ url: inject('postgresUrl') });
@@ -31,7 +31,8 @@ const changes: Change[] = [
   { op: 't', lsn: 600, table: 'orders' },
 ];
 
-const guidesMapping = async (): Promise<Mapping> => (await moduleOf('debezium', 'debezium.ts')).debezium;
+const guidesMapping = async (): Promise<Mapping> =>
+  (await import(`${extract('receive-foreign-events')}/debezium.ts`)).debezium;
 
 /** Resolves to all rows of the inbox. */
 async function ingest(events: readonly unknown[], mapping?: Mapping) {
@@ -51,7 +52,7 @@ test.each([
   ['CloudEvents without schemas', cloudEvent, false],
   ['its own format', ownFormat, true],
   ['its own format without schemas', ownFormat, false],
-])("the recipe's mapping keeps each of Debezium's changes once, in %s", async (_, write, schemas) => {
+])("the guide's mapping keeps each of Debezium's changes once, in %s", async (_, write, schemas) => {
   const warnings = watchWarnings();
   const mapping = await guidesMapping();
   const events = changes.map((change) => write(change, schemas));
@@ -67,7 +68,7 @@ test.each([
 test('the warning about a lost change leads to the mapping, which then takes every change as new', async () => {
   const events = snapshot.map((change) => cloudEvent(change));
   expect(await ingest(events)).toHaveLength(1);
-  expect(JSON.stringify(box.logs)).toContain('debezium.md#switch-a-running-inbox');
+  expect(JSON.stringify(box.logs)).toContain('receive-foreign-events.md#switch-a-running-inbox');
   expect(await ingest(events, await guidesMapping())).toHaveLength(1 + snapshot.length);
 });
 
