@@ -58,6 +58,7 @@ function writeHomePage(): void {
   const body = index.slice(index.indexOf('!['), index.lastIndexOf('\n\n')).replaceAll('.md):', '.md)');
   writeFileSync('pages/index.md', `---\n${readFileSync('home.yml', 'utf8')}---\n\n${body}`);
   cpSync('../../cli/console/page/icon.svg', 'pages/public/icon.svg');
+  cpSync('../alarms.json', 'pages/public/alarms.json');
 }
 
 async function writeApiReference(): Promise<void> {

@@ -1,6 +1,6 @@
 import { App, aws_lambda as lambda, Stack, aws_secretsmanager as secrets } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
-import { test } from 'vitest';
+import { expect, test } from 'vitest';
 import { Database, Relaybox } from '../../infra/index.ts';
 import { inline as code } from '../support/infra/inline.ts';
 import { statementsByRole } from '../support/infra/secured-app.ts';
@@ -105,31 +105,24 @@ const actions = () =>
     (statementsByRole(template).get(Role['Fn::GetAtt'][0]) ?? []).flatMap(({ Action }) => Action),
   );
 
-/** What an alarm compares with its threshold. */
-function measureOf(alarm): string {
-  if (!alarm.Metrics) return `${alarm.Statistic} of \`${alarm.Namespace} ${alarm.MetricName}\``;
-  const [{ Expression }, ...metrics] = alarm.Metrics;
-  const operands = metrics.map(
-    ({ Id, MetricStat: { Metric, Stat } }) =>
-      `\`${Id}\`: ${Stat} of \`${Metric.Namespace} ${Metric.MetricName}\``,
-  );
-  return [quoted(Expression.replace(/service = '.*?'/, "service = '<service>'")), ...operands].join('. ');
+/** Puts a placeholder where an alarm names this stack's service, queues or functions. */
+function withPlaceholders(_key: string, value) {
+  if (value?.Name === 'service') return { ...value, Value: '<service>' };
+  if (value?.Name === 'FunctionName') return { ...value, Value: '<function>' };
+  if (value?.Name === 'QueueName') {
+    const [queue] = value.Value['Fn::GetAtt'];
+    return { ...value, Value: queue.includes('DeadLetter') ? '<dead-letter queue>' : '<queue>' };
+  }
+  return typeof value === 'string' ? value.replace(/service = '.*?'/, "service = '<service>'") : value;
 }
 
-function alarms(): string[][] {
-  const missing = { breaching: ', or no data', ignore: '. Ignore missing data' };
-  const rows = all('CloudWatch::Alarm').map((alarm) => {
-    const period = alarm.Period ?? alarm.Metrics.at(-1).MetricStat?.Period ?? alarm.Metrics[0].Period;
-    const below = alarm.ComparisonOperator === 'LessThanThreshold';
-    const [, name, member] = /Monitoring(\D+?)(Ingest|Consumer|Producer|[0-9A-F]{8}$)/.exec(alarm.id);
-    return [
-      /^(QueueAge|NotStored)$/.test(name) ? `${name}, for ${member.toLowerCase()}` : name,
-      measureOf(alarm),
-      `${below ? '<' : '≥'} ${alarm.Threshold}${missing[alarm.TreatMissingData] ?? ''}`,
-      `${alarm.DatapointsToAlarm} of ${alarm.EvaluationPeriods} × ${period} s`,
-    ];
+/** One alarm of each kind. A description is left out, because it names parts of the construct. */
+function alarms(): string {
+  const entries = all('CloudWatch::Alarm').map(({ id, AlarmDescription: _, ...properties }) => {
+    const [, name, member] = /Monitoring(\D+?)(Ingest|Consumer|Producer|[0-9A-F]{8}$)/.exec(id);
+    return [name === 'QueueAge' ? `${name}Of${member}` : name, properties];
   });
-  return [...new Map(rows.map((row) => [row[0], row])).values()];
+  return `${JSON.stringify(Object.fromEntries(entries), withPlaceholders, 2)}\n`;
 }
 
 test('the tables in docs/build-by-hand.md are those of the template', async () => {
@@ -137,6 +130,10 @@ test('the tables in docs/build-by-hand.md are those of the template', async () =
     '| Function | Timeout |': sizes(),
     '| Functions | Variables |': variables(),
     '| Functions | Actions |': actions(),
-    '| Alarm |': alarms(),
   });
+});
+
+test('docs/alarms.json has the alarms of the template, without a name from its stack', async () => {
+  expect(alarms()).not.toMatch(/Shop|"Ref"|Fn::/);
+  await expect(alarms()).toMatchFileSnapshot('../../docs/alarms.json');
 });
