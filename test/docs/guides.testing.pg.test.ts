@@ -11,8 +11,8 @@ const tablesSql = sqlOf('docs/start.md');
 const guide = readFileSync('docs/guides/test-your-handlers.md', 'utf8');
 
 test("the example tests pass on the start guide's files and an embedded server, and print no logs or metrics", async () => {
-  const cwd = startProject('run-background-jobs');
-  for (const page of ['test-your-handlers', 'run-background-jobs'])
+  const cwd = startProject('run-background-jobs', 'schedules');
+  for (const page of ['test-your-handlers', 'run-background-jobs', 'schedules'])
     cpSync(extract(page), cwd, { recursive: true });
   const producerTest = /^test\('an order commits.*?^\}\);/ms.exec(guide)?.[0];
   const itsImport = "import { handler as placeOrder } from '../functions/place-order.ts';";
@@ -20,7 +20,7 @@ test("the example tests pass on the start guide's files and an embedded server, 
   writeFileSync(`${cwd}/vitest.config.js`, 'export default { test: { globals: true, maxWorkers: 1 } };');
   const vitest = [resolve('node_modules/vitest/vitest.mjs'), 'run', '--no-color'];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, vitest, { cwd });
-  expect(stdout).toContain('4 passed (4)');
+  expect(stdout).toContain('6 passed (6)');
   expect(stdout + stderr).not.toContain('{"');
 });
 

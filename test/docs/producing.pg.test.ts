@@ -10,7 +10,7 @@ import { extract } from '../support/guides.ts';
 const box = await testRelaybox({
   url: inject('postgresUrl'),
   tables: { schema: 'relaybox' },
-  migrations: 'CREATE TABLE carts (id text, reminder_id uuid)',
+  migrations: 'CREATE TABLE carts (id text, reminder_id uuid); CREATE TABLE orders (id text)',
 });
 beforeEach(() => box.reset());
 afterAll(() => box.close());
@@ -25,6 +25,15 @@ const add = (id: string) =>
 const cancel = (id: string) => withTransaction(({ outbox }) => outbox.cancel(id), { context: box.context() });
 
 const transaction: typeof withTransaction = (work) => withTransaction(work, { context: box.context() });
+
+test("the page's HTTP producer takes an order as text or base64, and answers 400 to anything else", async () => {
+  const { handler } = await import(`${extract('../producing')}/functions/order-api.ts`);
+  const post = async (body?: string, isBase64Encoded = false) =>
+    (await handler({ body, isBase64Encoded }, box.context())).statusCode;
+  expect([await post(), await post('{'), await post('{}')]).toEqual([400, 400, 400]);
+  expect([await post('{"orderId":"A"}'), await post(btoa('{"orderId":"B"}'), true)]).toEqual([201, 201]);
+  expect(await box.added()).toMatchObject([{ payload: { orderId: 'A' } }, { payload: { orderId: 'B' } }]);
+});
 
 test("the page's order is announced once, however often it is added", async () => {
   const { announce } = await import(`${extract('../producing')}/announce.ts`);
