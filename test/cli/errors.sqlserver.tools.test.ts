@@ -38,6 +38,14 @@ it('the CLI reports a schema error for a missing table or permission', async () 
   expect(await status(toStatements(229))).toEqual(expected);
 });
 
+it('a command on a schema without Relaybox names the migration, and advises no restore', async () => {
+  server = await tdsServer((request) => (request.includes('[absent].[') ? { error: 208 } : undefined));
+  const url = `sqlserver://u:p@127.0.0.1:${server.port}/app?encrypt=false`;
+  const { stderr } = await cli(['status', '--schema', 'absent', '--url', url]);
+  expect(stderr).toContain('relaybox migrate --schema absent');
+  expect(stderr).not.toContain('restore');
+});
+
 /** An error in the shape that mssql throws. */
 const refused = (number: number): Error =>
   Object.assign(new Error('verweigert'), { code: 'EREQUEST', number, originalError: new Error() });

@@ -51,3 +51,14 @@ it('a locked table leads to the doctor, which does not advise a migration', asyn
   expect((await run('status')).stderr).toContain('"relaybox doctor" names the session');
   expect(await run('doctor')).toMatchObject({ stdout: expect.stringContaining('table-lock'), stderr: '' });
 });
+
+it.each(['status', 'list', 'failed'])(
+  '%s names the first migration on an empty database',
+  async (command) => {
+    const empty = await engine.createEmpty();
+    onTestFinished(() => empty.drop());
+    const { stderr } = await cli([command, '--url', empty.url]);
+    expect(stderr).toContain('is missing migration 0001');
+    expect(stderr).not.toContain('--start-empty');
+  },
+);
