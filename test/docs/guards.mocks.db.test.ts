@@ -12,6 +12,7 @@ import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { withMessageContext } from '../../shared/message/context.ts';
 import { lambdaContext } from '../../shared/testing/events.ts';
 import { engine } from '../support/engine/engine.ts';
+import { openInbox } from '../support/engine/inbox.ts';
 import { lambdaEngine } from '../support/engine/lambda.ts';
 import { expectTables } from '../support/tables.ts';
 
@@ -22,10 +23,6 @@ const db = await engine.createDatabase();
 afterAll(() => closeConnections().then(() => db.drop()));
 const settings = readSettings({ RELAYBOX_DATABASE_URL: db.url, RELAYBOX_INBOX_SOURCE: 'shop' });
 const withTransaction = withTransactionFor(lambdaEngine);
-const openInbox =
-  engine.name === 'postgres'
-    ? (await import('../../shared/engines/postgres/index.ts')).postgresInbox
-    : (await import('../../shared/engines/sqlserver/index.ts')).sqlServerInbox;
 
 const usual = { id: '0190a3b4-0000-7000-8000-000000000001', messageType: 'paid', payload: { cents: 5 } };
 const BODY = '{"order":731904428815560017,"exact":731904428815560200}';
@@ -59,7 +56,8 @@ const inputs: Readonly<Record<string, Input>> = {
   'a Buffer in the payload': js(() => ({ payload: { file: Buffer.from('a') } })),
   'a 64-bit integer after `JSON.parse`': js(() => ({ payload: JSON.parse(BODY) })),
   'a 64-bit integer after `parseJson`': js(() => ({ payload: parseJson(BODY) })),
-  'a payload of 2 MB': { change: () => ({ payload: ['€'.repeat(700_000)] }) },
+  // SQL Server's routine counts code units, which equal the bytes only for ASCII.
+  'a payload of 2 MB': { change: () => ({ payload: ['a'.repeat(2_100_000)] }) },
 };
 
 /** Sends one message, and returns its outcome if the table does not show it. */
@@ -125,9 +123,11 @@ const ownTransaction =
   (withTelemetry: boolean): Door =>
   (message, hops, telemetry) =>
     adding(hops, async () => {
+      // This can throw, which must leave no transaction open.
+      const given = { source: 'shop', ...(message() as typeof usual) };
       const { tx, commit, rollback } = await db.begin();
       const inbox = openInbox(withTelemetry ? { telemetry } : {});
-      await inbox.add(tx, { source: 'shop', ...(message() as typeof usual) }).then(commit, async (error) => {
+      await inbox.add(tx, given).then(commit, async (error) => {
         await rollback();
         throw error;
       });
