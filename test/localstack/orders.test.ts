@@ -11,6 +11,10 @@ import { deploy } from '../../local/running/system.ts';
 import { localArn, localClient, queueAt } from '../../local/stand-ins/sqs.ts';
 import { State } from '../../shared/message/message.ts';
 import { local } from '../support/local.ts';
+import { oldestNode } from '../support/oldest-node.ts';
+
+// This starts the command line and every function.
+process.execPath = oldestNode();
 
 const ORDERS = 12;
 const endpoint = inject('localstack');

@@ -1,4 +1,7 @@
-/** Follows the start guide on npm 12, which by default refuses git URLs and runs no package's install script. */
+/**
+ * Follows the start guide on the oldest Node that it allows, and on npm 12. By default, that npm refuses git URLs and runs
+ * no package's install script.
+ */
 import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
@@ -9,13 +12,17 @@ import { npmInstall, outsideEnv, pinned, run } from '../package/outside.ts';
 import { commitWorkingTree } from '../package/repository.ts';
 import { editForEmulator } from '../support/emulator-steps.ts';
 import { local } from '../support/local.ts';
+import { oldestNode } from '../support/oldest-node.ts';
 
 const START = 'docs/start.md';
 const TESTING = 'docs/guides/test-your-handlers.md';
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), 'relaybox-start-')));
 const shop = join(folder, 'shop');
-const env = { ...outsideEnv, PATH: [join(folder, 'node_modules/.bin'), outsideEnv.PATH].join(delimiter) };
+// `local` starts this program.
+process.execPath = oldestNode();
+const programs = [join(folder, 'node_modules/.bin'), dirname(process.execPath), outsideEnv.PATH];
+const env = { ...outsideEnv, PATH: programs.join(delimiter) };
 
 const shell = (cwd: string, commands: string) => run(cwd, ['bash', '-e', '-c', commands], env);
 
@@ -36,7 +43,7 @@ function save(page: string, file: string, beginning = `// ${file}`): void {
 beforeAll(async () => {
   // npx finds the CDK here, so it does not have to ask whether it may install it.
   await run(folder, [...npmInstall, '--prefix', folder, ...pinned('npm', 'aws-cdk')]);
-  expect(await shell(folder, 'npm --version')).toMatch(/^12\./);
+  expect(await shell(folder, 'node --version; npm --version')).toMatch(/^v24\..*\n12\./);
   const gitUrl = await commitWorkingTree(join(folder, 'repository'));
 
   await shell(folder, block(START, 'mkdir shop').replace(/git\+<.*>/, gitUrl));
