@@ -10,6 +10,7 @@ import * as current from '../../infra/index.ts';
 import { migrationFiles, schemaVersion } from '../../shared/engines/postgres/schema/migration-files.ts';
 import type { BuiltRelease } from '../releases/build.ts';
 import { entryOf } from '../releases/support/installation.ts';
+import { cli } from '../support/cli.ts';
 import { asAdmin, createDatabaseForReleases } from '../support/database.ts';
 import { Stack, type Template } from './cloudformation.ts';
 import { Lambda } from './lambda.ts';
@@ -77,6 +78,7 @@ async function setUp() {
     synth,
     scratch,
     prefix,
+    url: db.url,
     value,
     version: async () => (await value('SELECT max(version) FROM relaybox_schema_version'))[0],
     /** The deployed maintain function passes its startup check and reads the tables, with its own login. */
@@ -174,8 +176,8 @@ GRANT EXECUTE ON FUNCTION public.relaybox_cancel(uuid, text) TO ${prefix}_handle
   expect(await stack.deploy(later)).toMatchObject({ status: 'COMPLETE' });
 });
 
-test('over 0.1.0: an inbox with `fifo` stops each deployment, until the app does what the error says', async () => {
-  const { stack, synth, version, expectWorking } = await setUp();
+test('over 0.1.0: each deployment stops, and the steps of its error keep the queues of an inbox with `fifo`', async () => {
+  const { stack, synth, url, version, expectWorking } = await setUp();
   const inbox = { source: 'pay', consumer: 'audit' };
   const unchanged = { inboxes: [{ ...inbox, fifo: true }] };
   await stack.deploy(await synth(first, unchanged));
@@ -188,12 +190,13 @@ test('over 0.1.0: an inbox with `fifo` stops each deployment, until the app does
   for (const _ of ['first', 'second']) {
     const { status, reason } = await stack.deploy(today);
     expect(status).toBe('UPDATE_ROLLBACK_COMPLETE');
-    expect(reason).toContain("set id: 'Ingest-pay-audit' and remove fifo: true");
+    expect(reason).toContain('Remove "fifo: true"');
   }
 
   expect(await version()).toBe(applied);
   await expectWorking();
   const advised = await synth(undefined, { inboxes: [{ ...inbox, id: 'Ingest-pay-audit' }] });
+  await cli(['migrate', '--url', url]);
   expect(await stack.deploy(advised)).toMatchObject({ status: 'COMPLETE' });
   expect(queues()).toEqual(before);
   expect(before).toHaveLength(2);

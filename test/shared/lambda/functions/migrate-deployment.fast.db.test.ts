@@ -80,24 +80,18 @@ describe('on a newer schema', () => {
   });
 });
 
-describe('with queues that a deployment over 0.1.0 would lose', () => {
-  const named = [{ inbox: 'Ingest-pay-audit' }, { consumer: 'Ledger' }];
-  const announce = () => vi.stubEnv('RELAYBOX_REPLACED_QUEUES', JSON.stringify({ named, others: 3 }));
-
+describe('on the tables of 0.1.0', () => {
   async function firstFormat() {
     const made = await migrated();
     await made.sql(`DELETE FROM ${VERSIONS} WHERE step IN ('vacuum', 'transaction guard', 'no page locks')`);
-    announce();
     return made;
   }
 
-  test('a deployment stops before any step, every time, and says what to set', async () => {
+  test('a deployment stops before any step, every time, and says what to do', async () => {
     const { steps, migrate } = await firstFormat();
     const before = await steps();
     for (const _ of ['first', 'second'])
-      await expect(migrate({})).rejects.toThrow(
-        /id: 'Ingest-pay-audit' and remove fifo.*Ledger, remove fifo.*3 more/,
-      );
+      await expect(migrate({})).rejects.toThrow(/Remove "fifo: true".*relaybox migrate --url/);
     expect(await steps()).toEqual(before);
   });
 
