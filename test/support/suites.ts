@@ -98,6 +98,14 @@ export function suitesOf(mode: string): Settings[] {
       hookTimeout: 900_000,
       expect: { poll: { timeout: 240_000, interval: 250 } },
     },
+    {
+      name: 'recipes',
+      include: testsIn('test/recipes'),
+      globalSetup: [SERVER, 'test/package/global-pack.ts'],
+      maxWorkers: 1,
+      // On a busy machine, a single install takes many minutes.
+      testTimeout: 1_500_000,
+    },
     { name: 'restore', include: testsIn('test/restore'), globalSetup: [CLI], maxWorkers: 1, ...patience },
     sqlServer.test,
     {

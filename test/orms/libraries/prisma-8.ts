@@ -10,7 +10,7 @@ const RUNTIME = `${dist}/runtime.mjs`;
 const { default: postgres } = await import(RUNTIME);
 const { defineContract, postgres15, postgresDriver } = await import(`${dist}/contract-builder.mjs`);
 
-/** A contract in TypeScript needs no command line, which `test/newest/recipes.test.ts` runs. */
+/** A contract in TypeScript needs no command line, which `test/recipes` runs. */
 export const contract = defineContract(
   { requiredCapabilities: [...postgres15, ...postgresDriver] },
   ({ field: { column }, model, type }) => {
