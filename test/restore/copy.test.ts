@@ -10,7 +10,7 @@ import { tally } from './tally.ts';
 import { openTerminal } from './terminal.ts';
 
 /** The embedded server comes without pg_dump, and an older one refuses it. */
-const programs = `${installFromConda('postgresql', '17')}/bin`;
+const programs = `${installFromConda('postgresql', '18.6')}/bin`;
 
 const ERROR = /ERROR(?!: +role \S+ already exists)/;
 const NONE = { lost: 0, doubled: 0, reordered: 0, staleKeys: 0 };
