@@ -4,7 +4,7 @@ import { expect, inject, it } from 'vitest';
 import { readApp } from '../../local/assembly/read-app.ts';
 import { readStacks } from '../../local/assembly/stacks.ts';
 import manifest from '../../package.json' with { type: 'json' };
-import { npmInstall, outsideEnv, pinned, run } from './outside.ts';
+import { emptyProject, npmInstall, outsideEnv, pinned, run } from './outside.ts';
 
 const { folder, tarball, full } = inject('outside');
 const tools = join(full, 'node_modules/.bin');
@@ -61,6 +61,16 @@ it.concurrent('a project from `cdk init` synthesises, also under jest, with its 
   const output = await run(project, ['npm', 'test', '--silent', '--', '--json']);
   expect(JSON.parse(output)).toMatchObject({ numPassedTests: 1 });
 });
+
+it.each(['aws-cdk-lib@2.279.0', 'constructs@10.4.2', '@prisma/adapter-pg@6.19.3'])(
+  'npm refuses to install it beside %s',
+  async (old) => {
+    const project = emptyProject(join(folder, old.replaceAll('/', '-')));
+    const resolve = [...npmInstall, '--package-lock-only', '--save-exact'];
+    await run(project, [...resolve, old]);
+    await expect(run(project, [...resolve, tarball])).rejects.toThrow('ERESOLVE');
+  },
+);
 
 it.concurrent('the oldest CDK of the peer range synthesises the stack, and `relaybox local` reads it', async () => {
   const project = join(folder, 'oldest-cdk');

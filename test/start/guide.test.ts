@@ -2,7 +2,15 @@
  * Follows the start guide on the oldest Node that it allows, and on npm 12. By default, that npm refuses git URLs and runs
  * no package's install script.
  */
-import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -52,6 +60,12 @@ beforeAll(async () => {
     save(START, file);
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+it('a clone refuses this Node before it installs anything', async () => {
+  const clone = join(folder, 'repository');
+  await expect(shell(clone, 'npm ci')).rejects.toThrow(/">=26" does not match "v24/);
+  expect(existsSync(join(clone, 'node_modules'))).toBe(false);
+});
 
 it('an order gets its invoice under relaybox local', async () => {
   const running = local(['--port', '0'], shop, join(shop, 'node_modules/.bin/relaybox'), env);
