@@ -1,12 +1,13 @@
 /** What the application's code gets from a transaction that Relaybox manages. */
-import type { Get } from '../../inbox/add/status.ts';
+import type { Get, JobStatus } from '../../inbox/add/status.ts';
 import type { Add } from '../../message/add.ts';
 import type { Catalogue, NewMessageOf } from '../../message/catalogue.ts';
-import type { InboxMessageId, NewInboxMessageOf } from '../../message/inbox-message.ts';
-import type { CancelResult } from '../../message/message.ts';
+import type { InboxMessageId, NewInboxMessage, NewInboxMessageOf } from '../../message/inbox-message.ts';
+import type { CancelResult, NewMessage } from '../../message/message.ts';
 
 /** The outbox of a transaction that Relaybox manages. */
 export interface BoundOutbox<Messages extends Catalogue = Catalogue> {
+  /** Adds one message, or a list of them. {@link NewMessage} has the fields. */
   readonly add: Add<[], NewMessageOf<Messages>>;
   /**
    * Removes a message that is still waiting for its `sendAt` or `delaySeconds`. If this returns `cancelled` and the
@@ -18,6 +19,7 @@ export interface BoundOutbox<Messages extends Catalogue = Catalogue> {
 
 /** The inbox of a transaction that Relaybox manages. */
 export interface BoundInbox<Messages extends Catalogue = Catalogue> {
+  /** Adds one job or received message, or a list of them. {@link NewInboxMessage} has the fields. */
   readonly add: Add<[], NewInboxMessageOf<Messages>>;
   /**
    * Removes a job that is still waiting for its `sendAt` or `delaySeconds`. If this returns `cancelled` and the
@@ -32,6 +34,7 @@ export interface BoundInbox<Messages extends Catalogue = Catalogue> {
    * the next job.
    */
   cancel(message: InboxMessageId<Messages>): Promise<CancelResult>;
+  /** Reads the {@link JobStatus} of one job, or of each job in a list. */
   readonly get: Get<[], Messages>;
 }
 
