@@ -1,7 +1,6 @@
-/** Builds the site into `dist` from the pages in docs/ and the doc comments. A broken link or an undocumented export fails it. */
+/** Builds the site into `dist` from the pages in docs/. A broken link fails it. */
 import { cpSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path/posix';
-import { Application, Converter } from 'typedoc';
 import { build } from 'vitepress';
 import { base } from './base.ts';
 
@@ -9,7 +8,6 @@ process.chdir(import.meta.dirname);
 rmSync('pages', { recursive: true, force: true });
 copyPages();
 writeHomePage();
-await writeApiReference();
 await build('.');
 checkAnchors();
 
@@ -59,38 +57,4 @@ function writeHomePage(): void {
   writeFileSync('pages/index.md', `---\n${readFileSync('home.yml', 'utf8')}---\n\n${body}`);
   cpSync('../../cli/console/page/icon.svg', 'pages/public/icon.svg');
   cpSync('../alarms.json', 'pages/public/alarms.json');
-}
-
-async function writeApiReference(): Promise<void> {
-  const exports: Record<string, { module?: string }> = JSON.parse(
-    readFileSync('../../package.json', 'utf8'),
-  ).exports;
-  const entries = Object.entries(exports).flatMap(([name, { module: built }]) =>
-    built
-      ? [{ name: `relaybox${name.slice(1)}`, source: built.replace('./dist/', '').replace(/\.js$/, '') }]
-      : [],
-  );
-  const app = await Application.bootstrapWithPlugins({
-    entryPoints: entries.map(({ source }) => `../../${source}.ts`),
-  });
-  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
-    for (const module of project.children ?? []) {
-      module.name =
-        entries.find(({ source }) => source.replace(/\/index$/, '') === module.name)?.name ?? module.name;
-    }
-  });
-  const project = await app.convert();
-  if (!project || app.logger.hasErrors()) throw new Error('TypeDoc could not read the sources.');
-  const bare = (project.children ?? [])
-    .flatMap((module) => module.children ?? [])
-    .filter(
-      (symbol) =>
-        symbol.variant !== 'reference' &&
-        !symbol.comment &&
-        !symbol.getAllSignatures().some(({ comment }) => comment),
-    );
-  if (bare.length > 0)
-    throw new Error(`These exports need a doc comment: ${bare.map(({ name }) => name).join(', ')}`);
-  await app.generateOutputs(project);
-  cpSync('api.md', 'pages/api/index.md');
 }

@@ -4,5 +4,7 @@ import { readFileSync } from 'node:fs';
 export function anchorsOf(page: string): string[] {
   const text = readFileSync(page, 'utf8').toLowerCase();
   const titles = text.match(/(?<=^#+ ).*/gm) ?? [];
-  return titles.map((title) => title.replace(/[^\p{L}\d _-]/gu, '').replaceAll(' ', '-'));
+  const anchors = titles.map((title) => title.replace(/[^\p{L}\d _-]/gu, '').replaceAll(' ', '-'));
+  // The second heading of a name gets `-1`.
+  return anchors.map((anchor, at) => (anchors.indexOf(anchor) < at ? `${anchor}-1` : anchor));
 }

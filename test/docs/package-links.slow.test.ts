@@ -17,8 +17,8 @@ function isPacked(path: string): boolean {
 const pages = findPaths('**/*.md', { exclude: ['**/node_modules'] }).filter(isPacked);
 
 it('tells the files of the package from those that only a clone has', () => {
-  expect(pages).toEqual(expect.arrayContaining(['README.md', 'CHANGELOG.md', 'docs/guides/migrate.md']));
-  expect(['test/bench/README.md', 'local/demo/main.ts', 'docs/.site/api.md'].filter(isPacked)).toEqual([]);
+  expect(pages).toEqual(expect.arrayContaining(['README.md', 'CHANGELOG.md', 'docs/api/relaybox.cdk.md']));
+  expect(['test/bench/README.md', 'local/demo/main.ts', 'docs/.site/build.ts'].filter(isPacked)).toEqual([]);
 });
 
 it('each link of each page in the package leads to a file that the package contains', () => {

@@ -81,11 +81,9 @@ it('the changelog has a section for each recorded release', () => {
   expect(releases.filter((version) => !read('CHANGELOG.md').includes(`\n## ${version}\n`))).toEqual([]);
 });
 
-it('docs/index.md lists every page', () => {
-  const index = read('docs/index.md');
-  expect(
-    findPaths('**/*.md', { cwd: join(root, 'docs') })
-      .filter((page) => !index.includes(`(${page})`))
-      .sort(),
-  ).toEqual(['index.md']);
+it.each(['docs', 'docs/api'])('%s/index.md lists every page', (folder) => {
+  const index = read(`${folder}/index.md`);
+  // The reference has an index of its own.
+  const all = findPaths('**/*.md', { cwd: join(root, folder), exclude: ['api'] });
+  expect(all.filter((page) => !index.includes(`(${page})`))).toEqual(['index.md']);
 });

@@ -13,8 +13,9 @@ declare const alarmTopic: import('aws-cdk-lib/aws-sns').Topic;
 declare const placeOrderFunction: import('aws-cdk-lib/aws-lambda').Function;
 declare const relaybox: import('relaybox/cdk').Relaybox;`;
 
-/** The pages of the manual in this folder, relative to it. */
-export const pagesIn = (root: string): string[] => globSync(['README.md', 'docs/**/*.md'], { cwd: root });
+/** The pages of the manual in this folder, relative to it. The reference's examples are fragments, which don't compile. */
+export const pagesIn = (root: string): string[] =>
+  globSync(['README.md', 'docs/**/*.md'], { cwd: root, exclude: ['docs/api'] });
 
 /** A first line `// name.ts` names a block, so that others on its page can import it. */
 function snippetsOf(root: string, page: string): [string, string][] {
