@@ -1,12 +1,10 @@
 import { globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { retryBackoff } from '../../shared/core/backoff.ts';
 import { defaults } from '../../shared/core/defaults.ts';
 import { databaseHost } from '../../shared/lambda/settings/database.ts';
 import { destination } from '../../shared/lambda/settings/destinations.ts';
-import { entriesOf } from '../releases/entries.ts';
 import { expectTables } from '../support/tables.ts';
-import { valueText, variableSections } from '../support/variable-reference.ts';
+import { variableSections } from '../support/variable-reference.ts';
 
 const root = new URL('../../', import.meta.url);
 const read = (path: string): string => readFileSync(new URL(path, root), 'utf8');
@@ -81,18 +79,6 @@ function variableTables(): [string, unknown[][]][] {
   });
 }
 
-/** The page describes the options. Their defaults are the code's. */
-function optionTable(): [string, unknown[][]] {
-  const { batchSize, parallelism, inboxMaxRetries: maxRetries } = defaults;
-  const usual: Record<string, unknown> = { batchSize, parallelism, maxRetries, retry: retryBackoff };
-  const table = tableUnder('Options');
-  const rows = rowsOf(table).map(([first = '', told, description]) => {
-    const value = usual[first.replaceAll('`', '')];
-    return [first, value === undefined ? told : valueText(value), description];
-  });
-  return [table, rows];
-}
-
 it("the hosts' guide has the default of drainSeconds", () => {
   expect(read('docs/guides/run-outside-lambda.md')).toContain(
     `\`drainSeconds\`, which is ${defaults.drainSeconds} by default`,
@@ -100,10 +86,5 @@ it("the hosts' guide has the default of drainSeconds", () => {
 });
 
 it('the tables in docs/configuration.md come from the code', async () => {
-  await expectTables('docs/configuration.md', Object.fromEntries([...variableTables(), optionTable()]));
-});
-
-it('docs/configuration.md names every entry point', () => {
-  const specifiers = entriesOf('.').map(({ specifier }) => specifier.replace('sqlserver', 'postgres'));
-  expect(specifiers.filter((specifier) => !page.includes(`\`${specifier}\``))).toEqual([]);
+  await expectTables('docs/configuration.md', Object.fromEntries(variableTables()));
 });

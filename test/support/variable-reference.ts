@@ -10,7 +10,7 @@ const defaults: Readonly<Record<string, unknown>> = variableDefaults;
 const code = (text: string): string => `\`${text}\``;
 
 /** A default as a table shows it. */
-export function valueText(value: unknown): string {
+function valueText(value: unknown): string {
   if (typeof value === 'number') return String(value);
   return code(typeof value === 'string' ? value : JSON.stringify(value));
 }
