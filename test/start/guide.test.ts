@@ -52,9 +52,9 @@ beforeAll(async () => {
   // npx finds the CDK here, so it does not have to ask whether it may install it.
   await run(folder, [...npmInstall, '--prefix', folder, ...pinned('npm', 'aws-cdk')]);
   expect(await shell(folder, 'node --version; npm --version')).toMatch(/^v24\..*\n12\./);
-  const gitUrl = await commitWorkingTree(join(folder, 'repository'));
+  await commitWorkingTree(join(folder, 'relaybox'));
 
-  await shell(folder, block(START, 'mkdir shop').replace(/git\+<.*>/, gitUrl));
+  await shell(folder, block(START, 'mkdir shop'));
   save(START, 'migrations/001_tables.sql', 'CREATE TABLE');
   for (const file of ['functions/place-order.ts', 'functions/write-invoice.ts', 'lib/shop-stack.ts'])
     save(START, file);
