@@ -26,8 +26,8 @@ export interface BoundInbox<Messages extends Catalogue = Catalogue> {
    * transaction commits, no handler ever gets the job, and its id can be added again.
    *
    * With `messageType` and `jobKey`, it removes the job that no worker has claimed, even a due one, and ends the key's
-   * schedule. It is `too-late` if a claimed or Failed job holds the key, and at most two runs of a schedule may then
-   * follow. To move a job, only add its `jobKey` again.
+   * schedule. It is `too-late` if a claimed or Failed job holds the key. That job stays, but the schedule still ends.
+   * A schedule's id cancels it in the same way. To move a job, only add its `jobKey` again.
    *
    * A job that has run is `too-late`, also while it waits for a retry or after `NotYet`, and so is a discarded one. It
    * may already have made its call. So let its handler finish, and check your own table before it polls again or adds

@@ -14,7 +14,7 @@ import { failuresOf, service } from '../../support/infra/services.ts';
 
 const timeout = Duration.minutes(15);
 const longHandler = { messageType: 'report.due', code, timeout };
-const OVERLAP = 'its timeout of 900 s lets 15 scheduled runs overlap';
+const OVERLAP = 'its timeout of 900 s lets 15 sweeps overlap';
 
 const withHandler = (props: object) =>
   findings(

@@ -52,7 +52,7 @@ describe('the connection budget', () => {
     expect([at(31).answer, at(32).answer]).toEqual(['fail', 'pass']);
   });
 
-  test('counts overlapping scheduled runs', () => {
+  test('counts overlapping sweeps', () => {
     const facts = healthy({
       functions: [{ ...relay, timeoutSeconds: 150 }],
       schedules: [sweep()],

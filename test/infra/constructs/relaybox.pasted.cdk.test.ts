@@ -69,7 +69,7 @@ test.each(['never', 'enabled', '6h', 6])(
   'sleep: %j is refused, and the error says what to write',
   (sleep) => {
     expect(() => stackWith({ sleep })).toThrow(
-      `\`sleep\` cannot be ${JSON.stringify(sleep)}. Pass false to keep the database awake, true to run the schedules hourly, or { interval: Duration.hours(6) }.`,
+      `\`sleep\` cannot be ${JSON.stringify(sleep)}. Pass false to keep the database awake, true to run the sweeps hourly, or { interval: Duration.hours(6) }.`,
     );
   },
 );
