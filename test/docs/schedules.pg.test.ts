@@ -38,6 +38,9 @@ test('the nightly job runs once a day, without an add', async () => {
   const { handler } = await fromGuide('clean-up');
   for (const days of [0, 1, 1]) await runAfter(days, handler);
   expect((await box.received()).map(({ outcome }) => outcome)).toEqual(['processed', 'processed']);
+  const withoutSchedules = /`(message_type NOT LIKE .*?)`/.exec(readFileSync('docs/tables.md', 'utf8'))[1];
+  expect(await box.query('SELECT FROM inbox_messages')).toHaveLength(3);
+  expect(await box.query(`SELECT FROM inbox_messages WHERE ${withoutSchedules}`)).toHaveLength(2);
 });
 
 test('each pattern of the table has the times that it is said to have', () => {
