@@ -12,7 +12,7 @@ const ALREADY_DONE = {
   discard: /^The message has already been discarded\./,
 };
 
-const BY_SWEEP = 'Processing starts at the next scheduled run, usually within a minute.';
+const BY_SWEEP = 'Processing starts at the next sweep, usually within a minute.';
 const MAX_REASONS = 5;
 
 interface Outcome {
