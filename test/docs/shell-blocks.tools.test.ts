@@ -41,7 +41,9 @@ function paste(commands: string, shell: string, ...flags: string[]) {
     killSignal: 'SIGKILL',
   });
   if (error) throw error;
-  const calls = readdirSync(CALLS).map((file) => readFileSync(join(CALLS, file), 'utf8'));
+  const calls = readdirSync(CALLS).map((file) =>
+    readFileSync(join(CALLS, file), 'utf8').replaceAll(folder, ''),
+  );
   return { calls: calls.sort(), complaints: stderr.match(/(?:zsh|bash): .*/g) ?? [] };
 }
 
