@@ -10,7 +10,7 @@ import { scratchFolder } from '../support/scratch.ts';
 const BASH = '/bin/bash';
 const EMULATOR = /emulat|localstack|ministack|cdklocal|awslocal|AWS_ENDPOINT_URL|:4566/i;
 const CALLS_AWS =
-  /\baws(local)? |\bcdk(local)? (bootstrap|deploy|destroy|diff)|\b(sam|serverless) deploy| --function /;
+  /\baws(local)? |(\b|_)cdk(local)? (bootstrap|deploy|destroy|diff)|\b(sam|serverless) deploy| --function /;
 const PROGRAMS = ['aws', 'awslocal', 'cdk', 'cdklocal', 'npm', 'npx', 'relaybox', 'sam', 'serverless'];
 const REPORTER = `#!/bin/sh\necho "call $AWS_PROFILE|$AWS_ACCESS_KEY_ID|$AWS_ENDPOINT_URL| \${0##*/} $*" >&2\n`;
 /** No profile, dummy keys, and a loopback address. */
@@ -58,8 +58,10 @@ describe.skipIf(!existsSync(BASH))('commands for an emulator', () => {
     expect(reachingTheAccount(read(path))).toEqual([]);
   });
 
-  test.each(['infra/README.md', 'docs/guides/localstack.md'])('are found in %s', (path) => {
-    expect(callsOf(read(path)).join()).toMatch(/cdk bootstrap.*cdk deploy.*migrate --function.*cdk destroy/);
+  test('are found in the guide to LocalStack', () => {
+    expect(callsOf(read('docs/guides/localstack.md')).join()).toMatch(
+      /cdk bootstrap.*cdk deploy.*migrate --function.*cdk destroy/,
+    );
   });
 
   test.each([

@@ -6,11 +6,11 @@ import { Match, Template } from 'aws-cdk-lib/assertions';
 import { expect, test } from 'vitest';
 import { synthWarnings } from '../../local/assembly/warnings.ts';
 import { fenced, httpApi } from '../support/app-additions.ts';
-import { blocksIn, copyClone, saveBlocks, section } from '../support/app-page.ts';
+import { blocksIn, copyClone, ownFunctions, saveBlocks, section } from '../support/app-page.ts';
+import { emulatorSteps } from '../support/emulator-steps.ts';
 import { withSources } from '../support/guides.ts';
 import { scratchFolder } from '../support/scratch.ts';
 
-const ownFunctions = section('Add your own functions');
 const sqlServer = section('Start on SQL Server', 'docs/engines.md');
 const [migrate = '', instance = ''] = blocksIn(sqlServer, 'ts');
 
@@ -54,29 +54,37 @@ function forSqlServer(text: string): string {
   return pairs.reduce((changed, [, from = '', to = '']) => changed.replaceAll(from, to), text);
 }
 
-test.each([
-  ['the app', []],
-  ['the trial', ['Try it on AWS']],
-])('%s brings your message to its inbox, and has the outputs that its commands name', (_, first) => {
-  const steps = [...first, 'Add your own functions', 'Send a message on AWS', 'See an alarm on AWS'];
-  const text = steps.map((heading) => section(heading)).join('');
-  const template = cloneWith(text).synth();
-  template.hasResourceProperties('AWS::Events::Rule', {
-    EventPattern: { 'detail-type': ['parcel.shipped'] },
-    Targets: [{ Arn: { 'Fn::GetAtt': [Match.stringLikeRegexp('Ingest'), 'Arn'] } }],
-  });
-  const [, alarm = 'no alarm'] = /until it prints `(.+?)`/.exec(text) ?? [];
-  expect(JSON.stringify(template.findResources('AWS::CloudWatch::Alarm'))).toContain(alarm);
+function expectOutputs(template: Template, text: string): void {
   const outputs = Object.keys(template.findOutputs('*'));
   for (const [, name = ''] of text.matchAll(/<(\w+)>/g))
     expect(
       outputs.filter((output) => output.includes(name)),
       name,
     ).toHaveLength(1);
+}
+
+test('the trial has the outputs that its commands name', () => {
+  const text = section('Try it on AWS');
+  expectOutputs(cloneWith(text).synth(), text);
+});
+
+test.each([
+  ['the app', {}],
+  ['a trial without the example', { 'relaybox:trial': true, 'relaybox:example': false }],
+])('%s brings your message to its inbox, and has the outputs that its commands name', (_, settings) => {
+  const text = ownFunctions() + section('Deploy it', 'docs/start.md') + section('See an alarm');
+  const template = cloneWith(text).synth(settings);
+  template.hasResourceProperties('AWS::Events::Rule', {
+    EventPattern: { 'detail-type': ['order.placed'] },
+    Targets: [{ Arn: { 'Fn::GetAtt': [Match.stringLikeRegexp('Ingest'), 'Arn'] } }],
+  });
+  const [, alarm = 'no alarm'] = /until it prints `(.+?)`/.exec(text) ?? [];
+  expect(JSON.stringify(template.findResources('AWS::CloudWatch::Alarm'))).toContain(alarm);
+  expectOutputs(template, text + emulatorSteps.deploy + emulatorSteps.order);
 });
 
 test("the app's blocks compile, and give the functions a way out", () => {
-  const { clone, synth } = cloneWith(ownFunctions);
+  const { clone, synth } = cloneWith(ownFunctions());
   appendFileSync(join(clone, 'infra/app.ts'), blocksIn(section('Settings'), 'ts').join(''));
   compile(clone, ['app', 'infra/app.ts']);
   const template = synth({ 'relaybox:egress': 'nat' });
@@ -87,7 +95,7 @@ test("the app's blocks compile, and give the functions a way out", () => {
 });
 
 test('the app takes an HTTP API, and producers of other repositories', () => {
-  const { clone, synth } = cloneWith(ownFunctions + httpApi);
+  const { clone, synth } = cloneWith(ownFunctions() + httpApi);
   const [external] =
     /relaybox\.addExternalFunction\(.*\)/.exec(readFileSync('docs/without-cdk.md', 'utf8')) ?? [];
   appendFileSync(
@@ -102,7 +110,10 @@ test('the app takes an HTTP API, and producers of other repositories', () => {
 });
 
 test('the app takes your functions on SQL Server', () => {
-  const functions = forSqlServer(ownFunctions).replace("folder: 'app/migrations'", "entry: 'app/migrate.ts'");
+  const functions = forSqlServer(ownFunctions()).replace(
+    "folder: 'app/migrations'",
+    "entry: 'app/migrate.ts'",
+  );
   const { synth } = cloneWith(functions + fenced(migrate.replace('functions/', 'app/')));
   synth({ 'relaybox:engine': 'sqlserver' }).hasResourceProperties('AWS::RDS::DBInstance', {
     Engine: 'sqlserver-ex',

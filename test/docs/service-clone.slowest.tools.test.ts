@@ -13,9 +13,8 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { httpApi, ownTest } from '../support/app-additions.ts';
-import { commandsIn, copyClone, saveBlocks, section } from '../support/app-page.ts';
+import { commandsIn, copyClone, ownFunctions, saveBlocks, section } from '../support/app-page.ts';
 
-const STEPS = ['Deploy it', 'Add your own functions'];
 /** The tests of the first tier that read cdk.json or infra/app.ts. */
 const OUR_TESTS = ['test/layers.test.ts', 'test/infra/checks/facts.context.fast.cdk.test.ts'];
 const CONFIGURATION = ['vitest.config.ts', 'test/sqlserver/vitest.config.ts', 'test/plans'];
@@ -32,10 +31,10 @@ beforeAll(() => {
   symlinkSync(resolve('test/.tools'), join(clone, 'test/.tools'), 'junction');
   // Biome cannot follow a link out of its project.
   appendFileSync(join(clone, '.gitignore'), '/test/\n');
-  saveBlocks(clone, STEPS.map((heading) => section(heading)).join('') + ownTest + httpApi);
+  saveBlocks(clone, section('Deploy it') + ownFunctions() + ownTest + httpApi);
   // A service soon shares a name between its functions and its stack, and looks something up.
-  writeFileSync(join(clone, 'app/names.ts'), "export const SHIPPED = 'parcel.shipped';\n");
-  appendFileSync(join(clone, 'infra/app.ts'), "export { SHIPPED } from '../app/names.ts';\n");
+  writeFileSync(join(clone, 'app/names.ts'), "export const PLACED = 'order.placed';\n");
+  appendFileSync(join(clone, 'infra/app.ts'), "export { PLACED } from '../app/names.ts';\n");
   writeFileSync(join(clone, 'cdk.context.json'), JSON.stringify({ zones: ['a', 'b'] }, null, 2));
   return () => rmSync(clone, { recursive: true });
 });
@@ -58,19 +57,19 @@ function edit(file: string, from: string, to: string): void {
 
 test('the type check passes, and finds a misspelt field in a function and in the stack', () => {
   // The manual's other pages write no extensions.
-  edit('app/api.ts', './ship.ts', './ship');
+  edit('app/api.ts', './place-order.ts', './place-order');
   run(typecheck, 'passes');
-  edit('app/label.ts', 'payload.id', 'payload.parcelId');
+  edit('app/write-invoice.ts', 'payload.orderId', 'payload.order');
   edit('infra/app.ts', 'expectedConcurrency', 'expectedConcurency');
   expect(run(typecheck, 'fails')).toMatch(
-    /app\/label\.ts.*'parcelId'.*infra\/app\.ts.*'expectedConcurency'/s,
+    /app\/write-invoice\.ts.*'order'.*infra\/app\.ts.*'expectedConcurency'/s,
   );
 });
 
 test('the linter passes, and finds a fault in a function', () => {
   run(lint, 'passes');
-  edit('app/label.ts', 'id: string', 'id: any');
-  expect(run(lint, 'fails')).toMatch(/label\.ts.*noExplicitAny/);
+  edit('app/place-order.ts', 'orderId: string', 'orderId: any');
+  expect(run(lint, 'fails')).toMatch(/place-order\.ts.*noExplicitAny/);
 });
 
 test("the page's command runs only your tests", () => {
@@ -78,9 +77,9 @@ test("the page's command runs only your tests", () => {
 });
 
 test('`npm test` fails for a test of yours, while ours pass with any settings', () => {
-  edit('app/label.ts', '[payload.id]', "['wrong']");
+  edit('app/write-invoice.ts', '[payload.orderId]', "['wrong']");
   edit('cdk.json', '"relaybox:database": "new"', '"relaybox:database": "existing"');
   const output = run('npm test', 'fails');
-  expect(output).toMatch(/FAIL.*app\/label\.test\.ts/);
+  expect(output).toMatch(/FAIL.*app\/write-invoice\.test\.ts/);
   expect(output).toContain(`Test Files  1 failed | ${OUR_TESTS.length} passed`);
 });

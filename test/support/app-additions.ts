@@ -2,26 +2,26 @@
 
 export const fenced = (code: string) => `\`\`\`ts\n${code}\`\`\`\n`;
 
-export const ownTest = fenced(`// app/label.test.ts
+export const ownTest = fenced(`// app/write-invoice.test.ts
 import { testRelaybox } from 'relaybox/testing';
 import { expect, onTestFinished, test } from 'vitest';
-import { handler } from './label.ts';
+import { handler } from './write-invoice.ts';
 
-test('a shipped parcel gets a label', async () => {
+test('a placed order gets an invoice', async () => {
   const box = await testRelaybox({ migrations: 'app/migrations' });
   onTestFinished(() => box.close());
-  await box.deliver(handler, 'parcel.shipped', { id: 'P1' });
-  expect(await box.query('SELECT parcel_id FROM labels')).toEqual([{ parcel_id: 'P1' }]);
+  await box.deliver(handler, 'order.placed', { orderId: '123' });
+  expect(await box.query('SELECT order_id FROM invoices')).toEqual([{ order_id: '123' }]);
 });
 `);
 
 const route = fenced(`// app/api.ts
 import type { APIGatewayProxyEventV2, Context } from 'aws-lambda';
-import { handler as ship } from './ship.ts';
+import { handler as placeOrder } from './place-order.ts';
 
 export async function handler({ pathParameters }: APIGatewayProxyEventV2, context: Context) {
   if (!pathParameters?.id) return { statusCode: 400 };
-  await ship({ id: pathParameters.id }, context);
+  await placeOrder({ orderId: pathParameters.id }, context);
   return { statusCode: 201 };
 }
 `);
@@ -33,9 +33,9 @@ import { HttpLambdaIntegration } from 'aws-cdk-lib/aws-apigatewayv2-integrations
 
 const routes = relaybox.addProducer('Routes', { entry: 'app/api.ts', expectedConcurrency: 5 });
 const api = new HttpApi(stack, 'Api', { defaultAuthorizer: new HttpIamAuthorizer() });
-api.addRoutes({ path: '/parcels/{id}', methods: [HttpMethod.POST], integration: new HttpLambdaIntegration('Ship', routes) });
+api.addRoutes({ path: '/orders/{id}', methods: [HttpMethod.POST], integration: new HttpLambdaIntegration('Orders', routes) });
 new CfnOutput(stack, 'ApiUrl', { value: api.apiEndpoint });
 `);
 
-/** Serves `POST /parcels/{id}`. */
+/** Serves `POST /orders/{id}`. */
 export const httpApi = route + wiring;

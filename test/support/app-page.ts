@@ -30,6 +30,20 @@ export function commandsIn(text: string): string[] {
   return blocksIn(text, 'sh', 'bash').flatMap((block) => block.trim().split(/\n+(?![\s)}])/));
 }
 
+/** The section that adds functions, with the start guide's files as it tells the reader to save and change them. */
+export function ownFunctions(): string {
+  const text = section('Add your own functions');
+  const guide = readFileSync('docs/start.md', 'utf8');
+  const [, from = '', to = ''] = /replace `(.+?)` with `(.+?)`/.exec(text) ?? [];
+  const files = [...text.matchAll(/^\| `(\S+)` \| `(\S+)` \|$/gm)].map(([, name = '', saved = '']) => {
+    if (!guide.includes(name)) throw new Error(`The start guide has no file ${name}.`);
+    if (name.endsWith('.sql')) return `\`\`\`sql\n-- ${saved}\n${blocksIn(guide, 'sql')[0]}\`\`\`\n`;
+    const code = blocksIn(guide, 'ts').find((block) => block.startsWith(`// ${name}\n`)) ?? '';
+    return `\`\`\`ts\n${code.replace(name, saved).replace(from, to)}\`\`\`\n`;
+  });
+  return files.join('') + text;
+}
+
 /** Fills the folder with what a clone has after its install, but for the tests and the docs. */
 export function copyClone(folder: string): string {
   const folders = ['cli', 'dist', 'examples/orders', 'functions', 'infra', 'local', 'scripts', 'shared'];
