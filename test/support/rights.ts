@@ -78,6 +78,13 @@ export async function startRightsServer() {
       );
       return row?.['rights'];
     },
+    /** Runs the master's statement in a session that stays open, until the returned function ends it. */
+    async hold(statement: string): Promise<() => Promise<void>> {
+      const other = await new pg.Client(urlOf('master')).connect();
+      onTestFinished(() => other.end());
+      await other.query(statement);
+      return () => other.end();
+    },
     /** Runs the master's statement in a transaction, and commits that once `work` waits for it. */
     async racing<Result>(statement: string, work: () => Promise<Result>): Promise<Result> {
       const other = await new pg.Client(urlOf('master')).connect();

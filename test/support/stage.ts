@@ -4,6 +4,7 @@ import { expect, onTestFinished } from 'vitest';
 import { Deadline } from '../../shared/core/deadline.ts';
 import { connect } from '../../shared/engines/postgres/driver/connections.ts';
 import { postgresNames } from '../../shared/engines/postgres/names.ts';
+import type { Rights } from '../../shared/engines/postgres/schema/rights/access.ts';
 import { folderFunction } from '../../shared/lambda/postgres/sql-folder.ts';
 import { applyFolder } from '../../shared/migrations/apply/apply-folder.ts';
 import { readFolder } from '../../shared/migrations/folder/read-folder.ts';
@@ -16,6 +17,7 @@ interface Options {
   baseline?: string;
   url?: string;
   ms?: number;
+  rights?: Rights;
 }
 
 /** A database for this test, on which the function of `addMigration` applies folders. */
@@ -43,12 +45,12 @@ export async function stage(before = '', create = createEmptyDatabase) {
         (error) => error.message,
       ),
     /** Deploys, and resolves to the warnings in the log, also if the deployment fails. */
-    async warnings(files: Files, { id = 'Tables', baseline, url = db.url }: Options = {}) {
+    async warnings(files: Files, { id = 'Tables', baseline, url = db.url, rights }: Options = {}) {
       const lines = [];
       const logger = { info() {}, warn: (message, fields) => lines.push({ message, ...fields }) };
       const folder = { id, baseline, files: readFolder(projectFolder(files)) };
       const source = connect({ url }, { max: 3, connectTimeoutMs: LONG_MS });
-      const deployment = { folder, names: postgresNames(), deadline: Deadline.in(LONG_MS), logger };
+      const deployment = { folder, names: postgresNames(), deadline: Deadline.in(LONG_MS), logger, rights };
       await Promise.allSettled([applyFolder(source, deployment)]);
       await source.end();
       return lines;

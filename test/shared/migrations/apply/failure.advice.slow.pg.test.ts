@@ -45,6 +45,20 @@ test('under forced row-level security, a backfill fails instead of missing rows,
   expect(await db.value(CENTS)).toBe('501');
 });
 
+test('the log names the file that has cost the login a right, and asks for a policy', async () => {
+  const db = await stage();
+  const rights = { users: [(await db.login()).role], publicTables: true };
+  const files = next(
+    'ALTER TABLE orders ENABLE ROW LEVEL SECURITY; CREATE POLICY reads ON orders FOR SELECT USING (true);',
+  );
+  expect(await db.warnings({ ...files, '040.sql': NOTE }, { rights })).toEqual([
+    {
+      file: '030.sql',
+      message: expect.stringMatching(/public\.orders \(INSERT, UPDATE, DELETE\).*create a policy/),
+    },
+  ]);
+});
+
 test.each(['CREATE TABLE notes (n integr)', 'SELECT 1/0', 'DROP TABLE nothing'])(
   'the error of %s offers no statement that would skip the file',
   async (sql) => {
