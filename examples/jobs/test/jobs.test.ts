@@ -14,7 +14,12 @@ import { signedEvent } from '../laptop/accounting.ts';
 import { Payments } from '../laptop/payments.ts';
 import { laptop } from '../laptop/settings.ts';
 
-const box = await testRelaybox({ messages, migrations: 'migrations', tables: { schema: 'relaybox' } });
+const box = await testRelaybox({
+  messages,
+  migrations: 'migrations',
+  tables: { schema: 'relaybox' },
+  logins: true,
+});
 const payments = new Payments();
 process.env.PAYMENTS_URL = await payments.start();
 process.env.WEBHOOK_SECRET = laptop.webhookSecret;

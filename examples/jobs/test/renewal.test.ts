@@ -11,7 +11,12 @@ import { laptop } from '../laptop/settings.ts';
 
 const DAY = 24 * 60 * 60;
 
-const box = await testRelaybox({ messages, migrations: 'migrations', tables: { schema: 'relaybox' } });
+const box = await testRelaybox({
+  messages,
+  migrations: 'migrations',
+  tables: { schema: 'relaybox' },
+  logins: true,
+});
 const payments = new Payments();
 process.env.PAYMENTS_URL = await payments.start();
 process.env.WEBHOOK_SECRET = laptop.webhookSecret;

@@ -7,8 +7,8 @@ import { handler as recordPayment } from '../orders/record-payment.ts';
 import { messages } from '../shared/messages.ts';
 
 const tables = { schema: 'relaybox' };
-const orders = await testRelaybox({ messages, tables, migrations: 'orders/drizzle' });
-const billing = await testRelaybox({ messages, tables, migrations: 'billing/drizzle' });
+const orders = await testRelaybox({ messages, tables, migrations: 'orders/drizzle', logins: true });
+const billing = await testRelaybox({ messages, tables, migrations: 'billing/drizzle', logins: true });
 
 after(() => Promise.all([orders.close(), billing.close()]));
 

@@ -20,7 +20,7 @@ import { watchWarnings } from '../../../support/warnings.ts';
 
 const db = await engine.createDatabase();
 const settings = readSettings({ RELAYBOX_DATABASE_URL: db.url });
-const functions = new Functions(settings, engine.name);
+const functions = new Functions(() => settings, engine.name);
 afterAll(() => db.drop());
 afterEach(closeConnections);
 beforeEach(async () => {
