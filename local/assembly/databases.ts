@@ -2,6 +2,7 @@
 import { givenPlanHints } from '../../shared/core/variables.ts';
 import type { AppDatabase, Service } from '../database/database.ts';
 import { variablesOf } from './functions.ts';
+import { loginsOf } from './logins.ts';
 import type { Resource } from './resolver.ts';
 
 /** What a function's variables say about its database. */
@@ -27,13 +28,18 @@ export function databasesOf(resources: readonly Resource[]): AppDatabase[] {
   const clients = functions.map((resource) => clientOf(resource, resources));
   const groups = groupsOf(clients.filter(isWorker));
   if (groups.length === 0) return [{ name: 'app', services: [], functions: [] }];
-  return groups.map((workers) => ({
-    name: workers[0]?.database ?? '',
-    services: servicesOf(workers),
-    functions: clients
+  return groups.map((workers) => {
+    const names = clients
       .filter((client) => closestGroup(client, groups) === workers)
-      .map(({ functionName }) => functionName),
-  }));
+      .map(({ functionName }) => functionName);
+    const own = functions.filter(({ name }) => names.includes(name));
+    return {
+      name: workers[0]?.database ?? '',
+      services: servicesOf(workers),
+      functions: names,
+      logins: loginsOf(own, resources),
+    };
+  });
 }
 
 function isWorker(client: Client): client is Worker {

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { FunctionHost } from '../../../local/processes/host.ts';
 import { stopClock } from '../../support/clock.ts';
 import { LONG_MS } from '../../support/patience.ts';
@@ -141,4 +141,21 @@ describe('local: functions are real processes', () => {
     expect(pids.filter(isRunning)).toEqual([]);
     await expect(other.invoke('sandbox', {})).rejects.toThrow('stopping');
   });
+});
+
+it("replaces a function's process once its database URL changes, and reports an event that gets none", async () => {
+  const urls = [undefined, 'postgres://login@127.0.0.1/app', 'postgres://login@127.0.0.1/app'];
+  const errors: unknown[] = [];
+  const host = new FunctionHost({
+    databaseUrlOf: async () => (urls.length > 0 ? urls.shift() : Promise.reject(new Error('No such role'))),
+    onInvocation: ({ error }) => errors.push(error?.message),
+  });
+  onTestFinished(() => host.stop());
+  await host.add({ name: 'sandbox', entry, env: {}, timeoutMs: LONG_MS });
+  const pid = async () => ((await host.invoke('sandbox', {})) as Answer).pid;
+
+  const [first, second, third] = [await pid(), await pid(), await pid()];
+  expect([second === first, third === second]).toEqual([false, true]);
+  await expect(pid()).rejects.toThrow('No such role');
+  expect(errors.at(-1)).toBe('sandbox: Error: No such role');
 });
