@@ -18,3 +18,4 @@ export type { Add } from '../../../shared/message/add.ts';
 export type { ReadMessage } from '../../../shared/message/envelope/read-message.ts';
 export type { InboxMessageId } from '../../../shared/message/inbox-message.ts';
 export type { RelayOptions } from '../../../shared/outbox/relay-options.ts';
+export type { TestLogins } from '../../../shared/testing/logins-option.ts';
