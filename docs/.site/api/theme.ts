@@ -28,7 +28,7 @@ class CompactPage extends MarkdownThemeContext {
   constructor(...args: ConstructorParameters<typeof MarkdownThemeContext>) {
     super(...args);
     this.templates.reflection = ({ model }) => this.#page(model);
-    this.helpers.getTypeParameters = (all) => all.map(({ name }) => `\`${name}\``).join(', ');
+    this.helpers.getTypeParameters = (all = []) => all.map(({ name }) => `\`${name}\``).join(', ');
     const { referenceType, someType } = this.partials;
     // The arguments of our own types only hand the catalogue and the transaction on.
     this.partials.referenceType = (type) => {
@@ -81,7 +81,8 @@ class CompactPage extends MarkdownThemeContext {
     const fields = members.filter((each) => !methods.includes(each) && !constructors.includes(each));
     return paragraphs(
       `### ${model.name}`,
-      model.type ? this.partials.declarationTitle(model) : '',
+      // The definition of a conditional type is for the compiler. Its comment says what it means.
+      model.type && model.type.type !== 'conditional' ? this.partials.declarationTitle(model) : '',
       this.#described(model),
       ...constructors.map((each) => this.#described(each)),
       ...this.#fields([...fields, ...literalFieldsOf(model)]),
