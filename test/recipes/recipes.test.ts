@@ -66,7 +66,7 @@ describe('a write commits and rolls back with the transaction', () => {
   test("with Prisma 8, whose schema tool keeps a folder's record", async () => {
     const reader = await Reader.of(ORMS, 'prisma');
     await reader.typeLine('npx prisma orm init');
-    const record = blockOf('docs/recipes/schema-tools.md', 'model RelayboxMigration');
+    const record = blockOf('docs/migrations.md', 'model RelayboxMigration');
     reader.write(
       'src/prisma/contract.prisma',
       `// use prisma-8
