@@ -46,21 +46,21 @@ export async function discardSchedule(world: World): Promise<void> {
   if (schedule) await discardAll(world, 'discard a schedule', [schedule]);
 }
 
-/** It adds an ordinary run, unless one waits, and keeps the planned time. A broken schedule is only tried again. */
+/** It adds an ordinary run, unless one waits, and keeps the planned time. If its last try has failed, it is only tried again. */
 export async function runNow(world: World): Promise<void> {
   const { ledger, db } = world;
   const schedule = pickSchedule(world);
   if (!schedule) return;
-  const { id, jobKey, payload, isBroken, state } = schedule;
+  const { id, jobKey, payload, hasError, state } = schedule;
   const key = { messageType: SCHEDULED, jobKey };
   await world.ask({ command: 'requeue', ids: [id], now: true, ...signed });
   const rows = await db.rows('inbox', { message_type: SCHEDULED, partition_key: jobKey });
   const added = rows.filter((row) => !ledger.find(String(row.id)));
-  const isOwed = !isBroken && !ledger.unclaimedOf(key);
+  const isOwed = !hasError && !ledger.unclaimedOf(key);
   world.note(isOwed ? 'run now' : 'run now adds nothing', key);
   expect(added, 'the runs that it has added').toHaveLength(isOwed ? 1 : 0);
   if (isOwed) ledger.add({ ...key, id: String(added[0].id), payload, dueAt: ledger.now });
-  if (isBroken && state === 'waiting') schedule.dueAt = Math.min(schedule.dueAt, ledger.now);
+  if (hasError && state === 'waiting') schedule.dueAt = Math.min(schedule.dueAt, ledger.now);
 }
 
 async function discardAll(world: World, event: string, jobs: readonly Job[]): Promise<void> {
