@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { InvocationFailed } from '../../../local/processes/function-process.ts';
 import { maskOf } from '../../../local/secrets/mask.ts';
 import { Narrator } from '../../../local/terminal/narrator.ts';
+import { BROKEN_LOG_MESSAGE } from '../../../shared/message/schedule.ts';
 
 test.each([
   ['the row of a handler', { rowId: 'row-1', messageId: 'evt_1', reason: 'declined' }, 'declined (id row-1)'],
@@ -203,7 +204,7 @@ test("in a clone, a failure shows the application's frames, and none of Relaybox
 });
 
 test.each([
-  ['a broken schedule', 'A schedule has no next time, and is tried again every hour', 'It has no next time'],
+  ['a broken schedule', BROKEN_LOG_MESSAGE, 'It has no next time'],
   ['a job without repeat', 'A message failed and will not be retried', 'repeat was refused: it must be true'],
 ])('the failure of %s is told without a requeue, which would not help', (_, message, reason) => {
   const about = { event: 'MessageFailed', messageType: 'digest', messageId: 'm-1' };
