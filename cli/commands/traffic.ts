@@ -18,6 +18,7 @@ export function addTraffic(program: Cli): void {
     .description("Shows each lane's throughput, failures, backlog and times. Name a lane to see each step.")
     .notes(
       'A dash means that a figure was not measured. The newest step is only partly counted.',
+      "Schedules count by their runs. In the future, that is only each schedule's next run.",
       'A failure counts only if the message became Failed. The metric Retried counts the others.',
     )
     .examples('--since 7d', '--type payment.requested --since 3h', '--since 2027-03-01T18:00Z')

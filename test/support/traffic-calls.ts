@@ -1,3 +1,4 @@
+import { scheduleType } from '../../shared/message/schedule.ts';
 import type { Traffic } from '../../shared/operations/port/traffic.ts';
 import { entry } from '../../shared/operations/traffic/entries.ts';
 
@@ -24,5 +25,6 @@ export function trafficCalls(name: string): [string, (traffic: Traffic) => Promi
       [`times, ${box}`, (traffic) => traffic.times(box, [ID])],
     );
   }
-  return calls;
+  const schedules = { box: 'inbox', consumer: name, messageType: scheduleType(name) } as const;
+  return [...calls, ['upcoming, schedules', (traffic) => traffic.upcoming(schedules, query)]];
 }

@@ -4,6 +4,8 @@ import { afterEach, beforeEach, describe, expect, inject, onTestFinished, test, 
 import { seeded } from '../../local/demo/random.ts';
 import { cron } from '../../shared/schedule/index.ts';
 import { entryOf, installed, workingTree } from '../releases/support/installation.ts';
+import { cli } from '../support/cli.ts';
+import { recountTraffic } from '../support/recount-traffic.ts';
 
 const HOUR_MS = 3_600_000;
 const START = Date.parse('2035-01-01T00:30Z');
@@ -143,6 +145,37 @@ describe.each(inject('builds').filter(({ version }) => version === '0.19.0'))('$
     expect(await it.box.query('SELECT FROM inbox_messages WHERE processed_at_utc IS NULL')).toHaveLength(
       Number(lasts),
     );
+  });
+
+  test.each([['doctor'], ['trace', 'a']])(
+    'its notice goes as %s advises, and the schedule stays',
+    async (...words) => {
+      const it = await service();
+      await it.save(old, 'a', { plan: 1 });
+      await it.work(old, { zone: 'Mars' });
+      await it.migrate();
+      await it.box.query("UPDATE inbox_messages SET correlation_id = 'a'");
+      const read = async (...args) => (await cli([...args, '--url', it.box.url])).stdout;
+      expect(await read('failed', '--type', 'fee')).toContain('Old notices');
+
+      const [advice] = /(?<=relaybox )discard [^"\n]*/.exec(await read(...words));
+      expect(await read(...advice.split(' '), '--yes')).toBe('1 discarded\n');
+      await it.box.advance('1h');
+      await it.work(today);
+      expect(await it.runsOf('a')).toEqual(['1:1']);
+    },
+  );
+
+  test('the rows that it has left of a schedule are no traffic, and are traced as one', async () => {
+    const it = await service();
+    await it.save(old, 'a', { plan: 1 });
+    await overdue(it).then(() => it.work(old));
+    await it.migrate();
+    await recountTraffic(it.box);
+    const read = async (...args) => (await cli([...args, '--url', it.box.url])).stdout;
+    expect((await read('status')).match(/\d+ processed/g)).toEqual(['1 processed']);
+    expect((await read('traffic')).match(/^inbox \S+( \(schedule\))?/gm)).toEqual(['inbox fee']);
+    expect(await read('trace', 'a')).toMatch(/^2 messages\./);
   });
 
   test("a schedule that today's worker has found broken makes up its run after a rollback", async () => {

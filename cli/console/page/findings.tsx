@@ -1,5 +1,6 @@
 import type { Action, Finding, LaneStatus } from '../../../shared/operations/responses/index.ts';
 import { oneLine } from '../../../shared/operations/wording/format.ts';
+import { isScheduleLane } from '../../../shared/operations/wording/schedules.ts';
 import { isAboutRetries, mostUrgentFirst } from '../../../shared/operations/wording/urgency.ts';
 import { nameOf } from './lane-state.tsx';
 import { withLocalTimes } from './local-time.ts';
@@ -64,8 +65,9 @@ function identityOf(check: string, action: Action | undefined): string {
 function NextStep({ kind, advice, lane, lanes, ...filter }: Action & { lanes: readonly LaneStatus[] }) {
   if (kind === 'resume')
     return lane ? <Act dialog={<ResumeDialog lane={lane} pause={pauseOf(lane, lanes)} />}>Resume</Act> : null;
+  const listed = lane && isScheduleLane(lane) && filter.state !== 'failed' ? 'schedules' : 'messages';
   const [view, text] =
-    kind === 'groups' ? (['failed', 'See why'] as const) : (['messages', 'View messages'] as const);
+    kind === 'groups' ? (['failed', 'See why'] as const) : (['messages', `View ${listed}`] as const);
   return (
     <a
       class="button"

@@ -1,6 +1,7 @@
 /** What a change has done, in words. */
 import type { Changed, Refused } from '../../../shared/operations/responses/index.ts';
 import { amount, plural } from '../../../shared/operations/wording/format.ts';
+import { afterTheEnd } from '../../../shared/operations/wording/schedules.ts';
 import type { About } from '../server.ts';
 import { withoutFlag } from './refusal.ts';
 
@@ -34,8 +35,11 @@ export function summary(
   );
   const checked = refused.length - unchanged.length;
   const exception = unanswered.size > 0 ? ', unless a request without an answer has changed them' : '';
+  const ended = command === 'discard' ? changed.filter(({ schedule }) => schedule).length : 0;
+  const messages = changed.length + checked - ended;
   const sentences = [
-    `${DONE[command]} ${plural(changed.length + checked, 'message')}.`,
+    (messages > 0 || ended === 0) && `${DONE[command]} ${plural(messages, 'message')}.`,
+    ended > 0 && `Ended ${plural(ended, 'schedule')}. ${afterTheEnd(changed)}`,
     changed[0]?.newId && `Its new id is ${changed[0].newId}.`,
     checked > 0 &&
       `For ${amount(checked)} of them, an answer was lost, and a later check found the change made.`,

@@ -7,6 +7,7 @@ import type { Operations } from '../port/port.ts';
 import { recentIn, uncountedAmong } from '../reading/throughput.ts';
 import type { Box, Count, LaneName, LaneStatus } from '../responses/index.ts';
 import { laneTitle, oneLine, plural, total } from '../wording/format.ts';
+import { isScheduleLane, runLane } from '../wording/schedules.ts';
 import {
   type Alike,
   type Reasons,
@@ -78,7 +79,8 @@ async function withoutSuccess(
   const quiet: LaneName[] = [];
   for (const { lane, recentlyProcessed } of untold) {
     if (!recentlyProcessed) processedIn ??= await recentIn(store, box);
-    const processed = recentlyProcessed ?? processedIn?.(lane);
+    // Only its runs show that a schedule has got through.
+    const processed = recentlyProcessed ?? processedIn?.(runLane(lane));
     // A count that was cut short proves nothing.
     if (processed?.count === 0 && !processed.more) quiet.push(lane);
   }
@@ -101,27 +103,33 @@ function ofRetrying(box: Box, group: Group, reasons: Reasons): Found {
   const all = total(lanes.map(({ retries }) => retries));
   const names = lanes.map(({ lane }) => oneLine(laneTitle(lane), 100)).join(', ');
   const hasOthers = lanes.some(({ lane }) => reasons.get(lane)?.length !== 1);
-  const pause = {
-    outbox: 'Pause the lane to stop the retries, then fix the cause.',
-    inbox: 'Pause the lane before the retries run out, then fix the cause.',
-  }[box];
-  const advice = [
-    lanes.every((status) => status.pause) ? 'Fix the cause, then resume the lane.' : pause,
-    'After the fix, requeue the messages with --now to end their wait.',
-    ...(box === 'inbox' ? [UNAVAILABLE] : []),
-  ].join(' ');
   const [first, ...others] = lanes;
   const verb = all.count === 1 && !all.more ? 'is' : 'are';
   return {
     severity: 'warning',
     what: `${plural(all, 'message')} in ${names} ${verb} being retried${reasonClause(all, group, hasOthers)}`,
-    ...nextStep(advice, {
+    ...nextStep(adviceFor(box, lanes), {
       kind: 'list',
       box,
       state: 'retrying',
       ...(first && others.length === 0 && { lane: first.lane }),
     }),
   };
+}
+
+function adviceFor(box: Box, lanes: readonly LaneStatus[]): string {
+  // A schedule's retries never run out, and `--now` would add a run once it works again.
+  if (lanes.every(({ lane }) => isScheduleLane(lane)))
+    return 'Fix the cause. The schedules then go on by themselves.';
+  const pause = {
+    outbox: 'Pause the lane to stop the retries, then fix the cause.',
+    inbox: 'Pause the lane before the retries run out, then fix the cause.',
+  }[box];
+  return [
+    lanes.every((status) => status.pause) ? 'Fix the cause, then resume the lane.' : pause,
+    'After the fix, requeue the messages with --now to end their wait.',
+    ...(box === 'inbox' ? [UNAVAILABLE] : []),
+  ].join(' ');
 }
 
 function ofOtherLanes(box: Box, count: number): Found {

@@ -18,7 +18,7 @@ export interface TrafficPoint {
   readonly waitMs: number | null;
   /** The mean time of the handler's attempts that succeeded. */
   readonly runMs: number | null;
-  /** For a step in the future: the waiting messages that will be due in it. */
+  /** For a step in the future: the waiting messages that will be due in it, and each schedule's next run. */
   readonly waiting: number | null;
 }
 

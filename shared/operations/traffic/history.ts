@@ -1,6 +1,7 @@
 /** Reads what maintain has recorded. A quiet step has no entry, so this decides between 0 and "not measured". */
 import { type Entry, type EntryFilter, isoOf, type Period, type Traffic } from '../port/traffic.ts';
 import type { Box, Recorded, TrafficPoint, TrafficResponse } from '../responses/index.ts';
+import { isScheduleLane } from '../wording/schedules.ts';
 import { type Bookmark, bookmarkIn, type Counted, gapsIn, overlap } from './bookmark.ts';
 import { HISTORY_DAYS, keptSince, laneIn, RELEASE_STEP, UNCOUNTED } from './entries.ts';
 import type { Steps } from './period.ts';
@@ -44,7 +45,9 @@ export async function readHistory(
   const { samples = [], ofLanes = [] } = Object.groupBy(entries, ({ kind }) =>
     kind === 'sample' ? 'samples' : 'ofLanes',
   );
-  const lanes = Map.groupBy(ofLanes, (entry) => JSON.stringify(laneIn(entry)));
+  // The row of a schedule is no traffic, although it can be due, and ends as Processed. Its runs are.
+  const ofMessages = ofLanes.filter((entry) => !isScheduleLane(laneIn(entry)));
+  const lanes = Map.groupBy(ofMessages, (entry) => JSON.stringify(laneIn(entry)));
   // The unread steps of a lane that was cut off would look quiet.
   const cutOff = entries[MAX_POINTS];
   if (cutOff) lanes.delete(JSON.stringify(laneIn(cutOff)));

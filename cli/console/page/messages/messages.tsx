@@ -1,3 +1,4 @@
+import { runType } from '../../../../shared/message/schedule.ts';
 import { type ListState, timedStates } from '../../../../shared/operations/responses/index.ts';
 import { Filters } from '../filters.tsx';
 import { capital, Heading, Pattern, Tabs } from '../parts.tsx';
@@ -26,7 +27,8 @@ export function Messages({ params }: { params: Params }) {
   if (text !== undefined) return <Search text={text} params={params} />;
   const state = params.state ?? (params.box && !params.search ? 'pending' : 'latest');
   const isLive = state === 'latest';
-  const chosen = isLive ? { ...laneIn(params), state } : { box: 'inbox', order: 'newest', ...params, state };
+  const live = { ...laneIn(params), messageType: params.messageType && runType(params.messageType), state };
+  const chosen = isLive ? live : { box: 'inbox', order: 'newest', ...params, state };
   const note = isLive ? 'What has just happened, in any state.' : <Pattern text={scope(chosen)} />;
   return (
     <>

@@ -1,5 +1,5 @@
 import type { TrafficResponse, Unseen } from '../../../../shared/operations/responses/index.ts';
-import { oneLine, unseenNote } from '../../../../shared/operations/wording/format.ts';
+import { oneLine, typeTitle, unseenNote } from '../../../../shared/operations/wording/format.ts';
 import { uncountedMs } from '../../../../shared/operations/wording/traffic.ts';
 import { moment } from '../chart/axes.ts';
 import { nameOf } from '../lane-state.tsx';
@@ -50,7 +50,7 @@ export function Traffic({ params }: { params: Params }) {
 
 /** Empty for a whole box. */
 function laneNameOf({ destination, consumer, messageType }: Scope): string {
-  return oneLine([destination, consumer, messageType].filter(Boolean).join('/'));
+  return oneLine([destination, consumer, typeTitle(messageType ?? '')].filter(Boolean).join('/'));
 }
 
 function periodText(answer: TrafficResponse | undefined): string {

@@ -1,8 +1,10 @@
 /** What `traffic` and `trace` read from the messages themselves. */
 import { UNHANDLED_LANE, UNREADABLE_TYPE } from '../../../message/envelope/names.ts';
+import { SCHEDULE_PREFIX } from '../../../message/schedule.ts';
 import { failedSearch } from '../../../operations/port/traffic.ts';
 import type { Box } from '../../../operations/responses/index.ts';
 import { type Placeholders, statement } from '../driver/statement.ts';
+import { sameKey, standing } from '../inbox/keys.ts';
 import { bucketOf, type Names } from '../names.ts';
 import { waiting } from '../outbox/predicates.ts';
 import { DISCARDED, FAILED, iso, PENDING, PROCESSED } from '../sql.ts';
@@ -140,7 +142,11 @@ export const upcomingInInbox = statement({
   parameters: [...UPCOMING, 'consumer', 'messageType'],
   sql(names, $) {
     const unkeyed = `${names.inbox} WHERE consumer = ${$.consumer} AND message_type = ${$.messageType} AND ${waitingUnkeyed} AND state = ${PENDING}`;
-    const heads = `${names.keys} WHERE consumer = ${$.consumer} AND head_type = ${$.messageType} AND ${keysWaiting}`;
+    // After an error, a schedule waits for its next try, and not for a run.
+    const isPlanned = `(SELECT i.last_error IS NULL FROM ${names.inbox} AS i
+      WHERE ${standing('i')} AND ${sameKey('i', 'k')} AND i.sequence = k.head_sequence LIMIT 1)`;
+    const heads = `${names.keys} AS k WHERE consumer = ${$.consumer} AND head_type = ${$.messageType} AND ${keysWaiting}
+    AND (NOT starts_with(head_type, '${SCHEDULE_PREFIX}') OR ${isPlanned})`;
     return bySteps(`${dueTimes(unkeyed, $)}\n  UNION ALL ${dueTimes(heads, $)}`, $);
   },
 });

@@ -5,7 +5,7 @@ import { keptDueSince } from '../inbox/settle.ts';
 import { binary, type Names } from '../names.ts';
 import { free, isKeyedJob, iso, now, paused } from '../sql.ts';
 import { inboxDueFirst, retrying } from './samples.ts';
-import { age, isBroken, keyedRows, scanLimit, tried, waits } from './shared.ts';
+import { age, keyedRows, scanLimit, tried, waits } from './shared.ts';
 import { blockedKeys, laneState, looseScan } from './status-parts.ts';
 
 /** When the head of the key `i` was created. */
@@ -40,8 +40,8 @@ WHERE n.[LastClaimAtUtc] > DATEADD(day, -${retiredDays}, ${now}) OR ${paused('n'
 SELECT ISNULL(l.[Consumer], N'') AS [consumer], l.[MessageType] AS [message_type], l.[Known] AS [known], ${age('l.[Since]')} AS [age] FROM @lanes AS l;`;
 }
 
-/** Why the row `m` of `inboxDueFirst` waits. Null for a retry, and if its time has come. */
-const whyItWaits = `CASE WHEN m.[Waits] = 0 THEN NULL WHEN NOT (${tried('m')}) OR ${isBroken('m')} THEN 'scheduled'
+/** Why the row `m` of `inboxDueFirst` waits. Null for a retry, for a broken schedule, and if its time has come. */
+const whyItWaits = `CASE WHEN m.[Waits] = 0 THEN NULL WHEN NOT (${tried('m')}) THEN 'scheduled'
       WHEN m.[LastError] LIKE N'${NOT_YET_PATTERN}' THEN 'not yet' END`;
 
 /**

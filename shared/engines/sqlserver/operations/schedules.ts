@@ -3,12 +3,12 @@ import { defaults } from '../../../core/defaults.ts';
 import { NOT_FOR_RUNS } from '../../../inbox/store/move.ts';
 import { jobSource } from '../../../message/job-key.ts';
 import { SCHEDULE_PREFIX, scheduleHeaders } from '../../../message/schedule.ts';
-import type { Rows, RunNow } from '../../../operations/port/port.ts';
+import type { JobKey, Rows, RunNow } from '../../../operations/port/port.ts';
 import { rowsOf } from '../../../operations/port/rows.ts';
 import { countLimit } from '../../../operations/responses/index.ts';
 import { digestFrom, digestGiven, digestHex } from '../digest.ts';
 import type { InboxDatabase } from '../driver/database.ts';
-import { besides, by, committed, rowsIn, seek, writing } from '../hints.ts';
+import { besides, by, committed, dirty, rowsIn, seek, writing } from '../hints.ts';
 import { changeUnderKeys, distinctKeys } from '../inbox/keys.ts';
 import type { Names } from '../names.ts';
 import { idText, iso, now, untilError } from '../sql.ts';
@@ -24,6 +24,21 @@ SELECT TOP (1) b.*, COUNT(*) OVER () AS [count] FROM (
   SELECT TOP (${countLimit + 1}) ${idText('i.[Id]')} AS [id], i.[PartitionKey] AS [partition_key], LEFT(i.[LastError], 500) AS [last_error]
   FROM ${rowsIn(names, 'inbox_index_broken', 'i', by)} AND i.[LaneDigest] = ${digestGiven('@p1')} AND ${isBroken('i')}
 ) AS b ORDER BY b.[partition_key]`;
+}
+
+/** `Operations.unfinishedRuns`. `@p1` is from `withDigests`. */
+export function unfinishedRuns(names: Names): string {
+  return `
+SELECT ${idText('d.[id]')} AS [id], ${idText('w.[Id]')} AS [run] FROM OPENJSON(@p1) WITH ([id] UNIQUEIDENTIFIER, [key] CHAR(64)) AS d CROSS APPLY (
+  SELECT w.[Id] FROM ${rowsIn(names, 'inbox_index_key', 'w', seek, dirty)} AND w.[KeyDigest] = ${digestFrom('d.[key]')}
+) AS w`;
+}
+
+/** Job keys as JSON, each with its digest in `key`. */
+export function withDigests(keys: readonly JobKey[]): string {
+  return JSON.stringify(
+    keys.map((one) => ({ ...one, key: digestHex(one.consumer, one.source, one.partitionKey) })),
+  );
 }
 
 /** An operator's login may call no procedure, so this inserts the runs itself. */
@@ -64,9 +79,8 @@ SELECT ${idText('a.[Id]')} AS [id], ${idText('ISNULL(a.[Waiting], a.[RunId])')} 
 
 /** `InboxChanges.runNow`. A worker and a cancel lock the key of the runs too, so that lock is enough. */
 export function runNow(source: InboxDatabase, names: Names, runs: readonly RunNow[]): Rows {
-  const list = runs.map((run) => ({ ...run, key: digestHex(run.consumer, run.source, run.partitionKey) }));
   return inTransaction(source, async (within) => {
-    const write = () => within.query(untilError(addRuns(names)), [JSON.stringify(list)]);
+    const write = () => within.query(untilError(addRuns(names)), [withDigests(runs)]);
     return rowsOf(await changeUnderKeys(source, names, distinctKeys(runs), write, { within, create: true }));
   });
 }

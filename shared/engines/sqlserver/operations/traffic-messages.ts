@@ -1,9 +1,10 @@
 /** What `traffic` and `trace` read from the messages themselves. A period is `@p1` to `@p2`, and `@p3` limits its rows. */
 import { UNHANDLED_LANE, UNREADABLE_TYPE } from '../../../message/envelope/names.ts';
 import { failedSearch } from '../../../operations/port/traffic.ts';
-import type { Box } from '../../../operations/responses/index.ts';
+import type { Box, LaneName } from '../../../operations/responses/index.ts';
+import { isScheduleLane } from '../../../operations/wording/schedules.ts';
 import { digestGiven } from '../digest.ts';
-import { by, committed, looking, rowsIn, seek, taking } from '../hints.ts';
+import { by, committed, dirty, looking, rowsIn, seek, taking } from '../hints.ts';
 import { binary, type Names } from '../names.ts';
 import { bucketRows } from '../outbox/predicates.ts';
 import { BUCKETS, idsOf, idText, iso } from '../sql.ts';
@@ -121,11 +122,15 @@ FROM (
 }
 
 /** `@p4` is the step, and `@p5` the destination, or the digest of the type. */
-export function upcoming(names: Names, box: Box): string {
+export function upcoming(names: Names, lane: LaneName): string {
+  const { box } = lane;
   const dueTimes = (rows: string) =>
     `SELECT TOP (@p3) o.[NextAttemptAtUtc] FROM ${rows} AND ${within('o.[NextAttemptAtUtc]')}`;
   const unkeyed = `${rowsIn(names, 'inbox_index_waiting', 'o', by)} AND o.[LaneDigest] = @lane`;
-  const heads = `${rowsIn(names, 'keys_index_waiting', 'o', by)} AND o.[LaneDigest] = @lane`;
+  // After an error, a schedule waits for its next try, and not for a run.
+  const isPlanned = `
+      AND EXISTS (SELECT 1 FROM ${rowsIn(names, 'inbox_index_key', 'r', seek, dirty)} AND r.[KeyDigest] = o.[KeyDigest] AND r.[Sequence] = o.[HeadSequence] AND r.[LastError] IS NULL)`;
+  const heads = `${rowsIn(names, 'keys_index_waiting', 'o', by)} AND o.[LaneDigest] = @lane${isScheduleLane(lane) ? isPlanned : ''}`;
   const times =
     box === 'outbox'
       ? `${BUCKETS} CROSS APPLY (${dueTimes(bucketRows(names, '@lane', 'n.[Bucket]', 0))})`

@@ -55,7 +55,7 @@ export function trafficOf(source: InboxDatabase, names: Names): Traffic {
     },
     async upcoming(lane, query) {
       const key = lane.box === 'outbox' ? lane.destination : digestOf(lane.consumer, lane.messageType);
-      return upcomingOf(await readPeriod(upcoming(names, lane.box), query, query.rows, query.step, key));
+      return upcomingOf(await readPeriod(upcoming(names, lane), query, query.rows, query.step, key));
     },
     async times(box, ids) {
       try {

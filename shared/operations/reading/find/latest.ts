@@ -2,6 +2,7 @@ import type { Operations, ScanQuery } from '../../port/port.ts';
 import { demand, type RequestOf } from '../../requests/requests.ts';
 import type { FindResponse, ListedMessage } from '../../responses/index.ts';
 import { newestFirst } from '../../wording/found.ts';
+import { isSchedule } from '../../wording/schedules.ts';
 import { foundIn, positionAfter, scansOf } from './scans.ts';
 
 /** Failed messages are not read by time, so the latest are looked for among this many. */
@@ -9,7 +10,10 @@ const FAILED_ROWS = 200;
 /** Ended messages are not read by lane, so a lane's are looked for among this many. */
 const ENDED_ROWS = 5000;
 
-/** The latest messages in any state, for the console's live list. It reads one page of each scan, and no contents. */
+/**
+ * The latest messages in any state, for the console's live list. It reads one page of each scan, and no contents. It
+ * leaves out schedules, because what happens is their runs.
+ */
 export async function latest(store: Operations, request: RequestOf<'find'>): Promise<FindResponse> {
   const { since, until, after, limit } = request;
   demand(
@@ -20,8 +24,11 @@ export async function latest(store: Operations, request: RequestOf<'find'>): Pro
   let searchedTo: string | null = null;
   for (const scan of scansOf(request, {}).map((one) => sized(one, limit))) {
     const rows = await store.scan(scan);
-    const wanted = rows.filter((row) => row.flag('wanted'));
-    found.push(...wanted.map((row) => foundIn(scan, row)));
+    const wanted = rows
+      .filter((row) => row.flag('wanted'))
+      .map((row) => foundIn(scan, row))
+      .filter((message) => !isSchedule(message));
+    found.push(...wanted);
     const last = rows.at(-1);
     const gaveUp = wanted.length < limit && positionAfter(last, scan) !== null;
     if (scan.state === 'ended' && gaveUp) searchedTo = last?.text('ended_at') ?? null;

@@ -2,6 +2,7 @@ import type { ScanQuery } from '../../port/port.ts';
 import type { Row } from '../../port/rows.ts';
 import { namedBox, type RequestOf } from '../../requests/requests.ts';
 import type { Box, ListedMessage } from '../../responses/index.ts';
+import { schedulesOf } from '../../wording/schedules.ts';
 import { cursorOf, listed, queryOf } from '../list.ts';
 
 const PAGE_ROWS = 1000;
@@ -14,7 +15,7 @@ export function scansOf(request: RequestOf<'find'>, period: Period): ScanQuery[]
   const { destination, messageType, consumer } = request;
   const isNarrowed = (request.box ?? destination ?? messageType ?? consumer) !== undefined;
   const boxes: readonly Box[] = isNarrowed ? [namedBox(request)] : ['inbox', 'outbox'];
-  return (['pending', 'failed', 'ended'] as const).flatMap((state) =>
+  const scans: ScanQuery[] = (['pending', 'failed', 'ended'] as const).flatMap((state) =>
     boxes.map((box) => ({
       // No index has Failed messages by time.
       ...queryOf({
@@ -31,6 +32,10 @@ export function scansOf(request: RequestOf<'find'>, period: Period): ScanQuery[]
       most: PAGE_ROWS,
     })),
   );
+  // A search in a type also covers its schedules, which hold the payloads of its next runs.
+  const [pending] = scans;
+  const schedules = request.containing === undefined ? undefined : schedulesOf(messageType);
+  return schedules && pending?.box === 'inbox' ? [{ ...pending, messageType: schedules }, ...scans] : scans;
 }
 
 /** Where the scan goes on after this row. Null if no row follows. */
