@@ -62,7 +62,7 @@ it.concurrent('a project from `cdk init` synthesises, also under jest, with its 
   expect(JSON.parse(output)).toMatchObject({ numPassedTests: 1 });
 });
 
-it.each(['aws-cdk-lib@2.279.0', 'constructs@10.4.2', '@prisma/adapter-pg@6.19.3'])(
+it.each(['aws-cdk-lib@2.278.0', 'constructs@10.4.2', '@prisma/adapter-pg@6.19.3'])(
   'npm refuses to install it beside %s',
   async (old) => {
     const project = emptyProject(join(folder, old.replaceAll('/', '-')));

@@ -62,7 +62,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 it('a clone refuses this Node before it installs anything', async () => {
-  const clone = join(folder, 'repository');
+  const clone = join(folder, 'relaybox');
   await expect(shell(clone, 'npm ci')).rejects.toThrow(/">=26" does not match "v24/);
   expect(existsSync(join(clone, 'node_modules'))).toBe(false);
 });
