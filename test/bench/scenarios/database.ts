@@ -42,6 +42,8 @@ async function countsOf(url: string, carry: Carry, messages: number, snapshot: b
   await meter.connect();
   try {
     await meter.query('CREATE EXTENSION pg_walinspect');
+    // Without a slot, a checkpoint could remove the log before it is read.
+    await meter.query("SELECT pg_create_physical_replication_slot('meter', true, temporary => true)");
     const before = await buffersSoFar(meter);
     if (snapshot) await meter.query('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
     const start = await carry(url, messages);
