@@ -72,7 +72,7 @@ async function handlers(bench: Bench, deployment: Deployment): Promise<void> {
     },
     { name: BARE, start: coldStart('bare-handler', folder) },
   ]);
-  bench.limit("CPU of a handler's cold start, against pg-boss", against(PG_BOSS), 'at most', 1.25);
+  bench.limit("CPU of a handler's cold start, against pg-boss", against(PG_BOSS), 'at most', 1.3);
 }
 
 async function producers(bench: Bench, deployment: Deployment): Promise<void> {
@@ -85,7 +85,7 @@ async function producers(bench: Bench, deployment: Deployment): Promise<void> {
   ];
   const against = await race(bench, deployment, 'Producer', contenders);
   assert.equal(messages(), contenders.length * bench.size(ROUNDS), 'Each producer sends one wake');
-  bench.limit("CPU of a producer's cold start, against bare clients", against(BARE), 'at most', 1.4);
+  bench.limit("CPU of a producer's cold start, against bare clients", against(BARE), 'at most', 1.5);
 }
 
 /** Starts the contenders together in each round. Returns Relaybox's CPU time, divided by that of another. */

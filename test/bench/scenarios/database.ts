@@ -22,7 +22,7 @@ export const scenario: Scenario = async (bench) => {
   await route('inboxHandler');
   await route('sqsConsumer');
   const [ours, theirs] = [await route('inbox.add'), await measure('pg-boss', pgBossJobs)];
-  bench.limit('Buffers for one job, against pg-boss', ours.buffers / theirs.buffers, 'at most', 1.3);
+  bench.limit('Buffers for one job, against pg-boss', ours.buffers / theirs.buffers, 'at most', 0.6);
 };
 
 /** A vacuum would add its own log and buffers to one contender or another. */

@@ -58,6 +58,6 @@ async function manyTypes(bench: Bench): Promise<void> {
     'Round trips of an idle sweep with forty types, against one',
     forty.sweep / one.sweep,
     'at most',
-    3,
+    0.6,
   );
 }

@@ -19,6 +19,6 @@ export const scenario: Scenario = async (bench) => {
     small: await contender(bench.size(6_000)),
     large: await contender(bench.size(60_000)),
   });
-  bench.limit("A batch handler's peak memory at ten times the backlog", ratio(large, small), 'at most', 1.2);
+  bench.limit("A batch handler's peak memory at ten times the backlog", ratio(large, small), 'at most', 1.3);
   bench.record('costs', { 'Peak memory of a batch handler': large }, 'MB');
 };

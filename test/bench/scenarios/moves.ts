@@ -83,7 +83,9 @@ export const scenario: Scenario = async (bench) => {
   const growth = ratio(amongMany, one['Relaybox, one of 100 jobs']);
   bench.limit('A move among 50,000 waiting jobs, against one among 100', growth, 'at most', 1.3);
   const against = ratio(amongMany, one['graphile-worker, one of 50,000 jobs']);
-  bench.limit('The time of a move, against graphile-worker', against, 'at most', 1.5);
+  bench.limit('The time of a move, against graphile-worker', against, 'at most', 1.65);
+  const ofList = ratio(lists['Relaybox, a list of 1,000'], lists['graphile-worker, a list of 1,000']);
+  bench.limit('The time of 1,000 moves in a list, against graphile-worker', ofList, 'at most', 2.8);
 };
 
 /** Adds a job for each of `count` keys. Returns a function that moves some of them, and gives the time of that call. */

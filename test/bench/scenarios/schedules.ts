@@ -21,7 +21,7 @@ export const scenario: Scenario = async (bench) => {
     'The rate of 10,000 schedules, against pg-boss',
     large.peerSeconds / large.seconds,
     'at least',
-    1,
+    2.3,
   );
 };
 

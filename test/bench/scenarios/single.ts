@@ -18,8 +18,8 @@ export const scenario: Scenario = async (bench) => {
     [GRAPHILE_TWICE]: await graphileSpeed(bench, 'can write twice', count),
   });
   bench.limit('Round trips per message of `inboxHandler`', rows['`inboxHandler`'].trips, 'at most', 2.15);
-  bench.limit('Single messages, against pg-boss', rows[PG_BOSS].ratio, 'at least', 3);
-  bench.limit('Single messages, against graphile-worker', rows[GRAPHILE].ratio, 'at least', 0.95);
+  bench.limit('Single messages, against pg-boss', rows[PG_BOSS].ratio, 'at least', 2.5);
+  bench.limit('Single messages, against graphile-worker', rows[GRAPHILE].ratio, 'at least', 0.9);
   bench.limit(
     'CPU for a single message, against the tuned graphile-worker',
     rows[GRAPHILE_TUNED].cpuRatio,

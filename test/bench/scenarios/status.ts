@@ -55,10 +55,10 @@ export const scenario: Scenario = async (bench) => {
     'The time of a status, against pg-boss',
     ratio(single, one['pg-boss, `getJobById`']),
     'at most',
-    1.3,
+    1,
   );
   const lists = ratio(list['`inbox.get`, 100 ids'], list['pg-boss, 100 calls of `getJobById` at once']);
-  bench.limit('The time of 100 statuses by id, against pg-boss', lists, 'at most', 0.5);
+  bench.limit('The time of 100 statuses by id, against pg-boss', lists, 'at most', 0.2);
 };
 
 function newLists(jobs: number): string[][] {

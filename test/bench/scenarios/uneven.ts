@@ -21,10 +21,5 @@ export const scenario: Scenario = async (bench) => {
 
   bench.latency('uneven', 'Relaybox', 'none', ours);
   bench.latency('uneven', GRAPHILE, 'none', theirs);
-  bench.limit(
-    "Uneven jobs: p99 wait above graphile-worker's, in ms",
-    p99(ours) - p99(theirs),
-    'at most',
-    250,
-  );
+  bench.limit("Uneven jobs: p99 wait above graphile-worker's, in ms", p99(ours) - p99(theirs), 'at most', 25);
 };
