@@ -1,6 +1,7 @@
 /** What operators read of schedules, and their "Run now". */
 import { defaults } from '../../../core/defaults.ts';
 import { NOT_FOR_RUNS } from '../../../inbox/store/move.ts';
+import { scheduleKeyOf } from '../../../inbox/store/new-row.ts';
 import { jobSource } from '../../../message/job-key.ts';
 import { SCHEDULE_PREFIX, scheduleHeaders } from '../../../message/schedule.ts';
 import type { JobKey, Rows, RunNow } from '../../../operations/port/port.ts';
@@ -77,10 +78,11 @@ FROM @asked AS a WHERE a.[Waiting] IS NULL;
 SELECT ${idText('a.[Id]')} AS [id], ${idText('ISNULL(a.[Waiting], a.[RunId])')} AS [run] FROM @asked AS a;`;
 }
 
-/** `InboxChanges.runNow`. A worker and a cancel lock the key of the runs too, so that lock is enough. */
+/** `InboxChanges.runNow`. It locks the schedules' keys too, so a discard that follows sees the new runs. */
 export function runNow(source: InboxDatabase, names: Names, runs: readonly RunNow[]): Rows {
+  const keys = distinctKeys([...runs, ...runs.map(scheduleKeyOf)]);
   return inTransaction(source, async (within) => {
     const write = () => within.query(untilError(addRuns(names)), [withDigests(runs)]);
-    return rowsOf(await changeUnderKeys(source, names, distinctKeys(runs), write, { within, create: true }));
+    return rowsOf(await changeUnderKeys(source, names, keys, write, { within, create: true }));
   });
 }
