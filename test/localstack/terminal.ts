@@ -59,7 +59,7 @@ export async function openTerminal(cwd: string, addresses: Readonly<Record<strin
   }
 
   /** Returns what the command printed. Later commands know the function that it defined, or the outputs that it listed. */
-  async function run(command: string): Promise<string> {
+  async function runOnce(command: string): Promise<string> {
     const { output, ended } = start(command);
     const code = await ended;
     console.log(`$ ${command}\n${output.text}`);
@@ -69,6 +69,12 @@ export async function openTerminal(cwd: string, addresses: Readonly<Record<strin
     if (/^\w+\(\)/.test(command)) functions += `${command}\n`;
     if (output.text.includes('Outputs:')) outputs = [...output.text.matchAll(/^\w+\.(\w+) = (\S+)$/gm)];
     return output.text;
+  }
+
+  /** LocalStack calls a stack complete just before it stores the outputs. The guide then says to deploy again. */
+  async function run(command: string): Promise<string> {
+    const printed = await runOnce(command);
+    return command.includes('cdk deploy') && !printed.includes('Outputs:') ? runOnce(command) : printed;
   }
 
   return { start, run, accountCalls };
