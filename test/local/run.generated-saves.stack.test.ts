@@ -5,7 +5,6 @@ import * as fc from 'fast-check';
 import { expect, inject, test } from 'vitest';
 import { withSources } from '../support/guides.ts';
 import { local } from '../support/local.ts';
-import { LONG_MS } from '../support/patience.ts';
 import { projectFolder } from '../support/project-folder.ts';
 
 /** What each file of the monorepo says in a version. `plain.ts` is a `NodejsFunction`, which only a synth can bundle. */
@@ -91,7 +90,7 @@ function monorepo() {
       return file;
     },
     hold: () => write('infra/hold', ''),
-    isHeld: () => expect.poll(() => existsSync(join(root, 'infra/held')), { timeout: LONG_MS }).toBe(true),
+    isHeld: () => expect.poll(() => existsSync(join(root, 'infra/held'))).toBe(true),
     release(files = ['hold', 'held']) {
       for (const file of files) rmSync(join(root, 'infra', file));
     },
@@ -115,7 +114,7 @@ test.each(series)('every save runs in a monorepo, if %s is saved during the star
   ];
   const catchesUp = (message: string) =>
     expect
-      .poll(() => Promise.all(app.expected().map(answerOf)), { message, interval: 500, timeout: LONG_MS })
+      .poll(() => Promise.all(app.expected().map(answerOf)), { message, interval: 500 })
       .toEqual(app.expected());
   await catchesUp('the start');
 

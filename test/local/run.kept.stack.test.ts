@@ -131,7 +131,7 @@ test('with --url, it refuses or names what could do harm, and each command that 
   await inLab(
     `SELECT "Lab Box".relaybox_add('events', 't', i::text, partition_key => 'k') FROM generate_series(1, 3) AS i`,
   );
-  await expect.poll(published, { timeout: 120_000 }).toHaveLength(3);
+  await expect.poll(published).toHaveLength(3);
   const ids = await published();
   first.child.kill('SIGINT');
   expect(await first.ended).toBe(0);
@@ -144,7 +144,7 @@ test('with --url, it refuses or names what could do harm, and each command that 
   await inLab(`SELECT "Lab Box".relaybox_add('events', 't', '4', partition_key => 'k')`);
   const second = local([...args, '--json'], folder, CLI, env);
   const { sqs: endpoint, queues } = JSON.parse((await second.says(/^\{"http".*\}$/m))[0]);
-  await expect.poll(published, { timeout: 120_000 }).toHaveLength(4);
+  await expect.poll(published).toHaveLength(4);
   const client = new SQSClient(localClient(endpoint));
   onTestFinished(() => client.destroy());
   const queue = { url: queues['lab-out.fifo'], arn: '' };

@@ -28,7 +28,7 @@ test('schedules run on the laptop, at once after requeue --now, and the terminal
   await run.says(/renewal\.due \S+ added to the inbox as a schedule/);
   for (const type of ['cleanup.due', 'renewal.due']) {
     const list = () => operator('list', '--state', 'scheduled', '--type', type);
-    await expect.poll(list, { timeout: 120_000, interval: 500 }).toContain(`${type} (schedule)`);
+    await expect.poll(list, { interval: 500 }).toContain(`${type} (schedule)`);
     const [id = ''] = /[\da-f-]{36}/.exec(await list()) ?? [];
     expect(await operator('requeue', id, '--now', '--yes')).toContain('1 requeued');
     await run.says(new RegExp(`${type} \\S+ handled, as the run for`));
