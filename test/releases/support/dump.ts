@@ -46,9 +46,14 @@ export async function restoreSchema(pool: pg.Pool, release: Release): Promise<vo
 }
 
 /** Restores a release's rows as if the dump had just been taken, so that their waits and leases still run. */
-export async function restoreRows(pool: pg.Pool, release: Release): Promise<void> {
-  const { takenAt, tables, sequences }: Dump = JSON.parse(recorded(release, 'postgres/rows.json'));
-  const ageMs = Date.now() - Date.parse(takenAt);
+export async function restoreRows(
+  pool: pg.Pool,
+  release: Release,
+  file = 'postgres/rows.json',
+): Promise<void> {
+  const { takenAt, tables, sequences }: Dump = JSON.parse(recorded(release, file));
+  // A test may fake `Date`.
+  const ageMs = Math.round(performance.timeOrigin + performance.now()) - Date.parse(takenAt);
   for (const [table, rows] of Object.entries(tables)) {
     const { rows: columns } = await pool.query(
       'SELECT attname AS name, format_type(atttypid, atttypmod) AS type FROM pg_attribute WHERE attrelid = $1::regclass AND attnum > 0 ORDER BY attnum',
