@@ -20,8 +20,8 @@ const release = inject('builds').find(({ version }) => version === lastWithOlder
 assert(release);
 const today = await workingTree();
 
-/** Whether the newest migration reads rows on purpose. This one builds an index. */
-const READS_ROWS = true;
+/** Whether the newest migration reads rows on purpose. This one only replaces routines. */
+const READS_ROWS = false;
 
 const column = async (pool: pg.Pool, text: string) =>
   (await pool.query({ text, rowMode: 'array' })).rows.flat();
