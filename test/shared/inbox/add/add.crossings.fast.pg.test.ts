@@ -4,7 +4,7 @@ import { afterAll, beforeEach, expect, inject, onTestFinished, test } from 'vite
 import * as z from 'zod';
 import { postgresInbox } from '../../../../shared/engines/postgres/index.ts';
 import { addToInbox } from '../../../../shared/inbox/add/add.ts';
-import { defineMessages } from '../../../../shared/index.ts';
+import { defineMessages, Rejected } from '../../../../shared/index.ts';
 import {
   inboxBatchHandler,
   inboxHandler,
@@ -58,6 +58,31 @@ test.each(
     );
   },
 );
+
+test.each([
+  ['a keyed job', { jobKey: 's1' }],
+  ['an ordered message', { partitionKey: 'p' }],
+  ['a plain message', {}],
+])('the onFailed of %s commits at SERIALIZABLE, beside an add at that level', async (_, more) => {
+  const [other, message] = [await connect(), { messageType: 'renew', ...more }];
+  let calls = 0;
+  async function onFailed(_: unknown, { tx }: Tools): Promise<void> {
+    calls++;
+    await tx.query('SET TRANSACTION ISOLATION LEVEL SERIALIZABLE');
+    await tx.query('SELECT 1');
+    await other.query('BEGIN ISOLATION LEVEL SERIALIZABLE');
+    await postgresInbox().add(other, { ...message, payload: 'next' });
+    await other.query('COMMIT');
+  }
+  const handler = inboxHandler({ messageType: 'renew', onFailed }, ({ payload }) => {
+    if (payload === 'bad') throw new Rejected('no');
+  });
+  await request(({ inbox }) => inbox.add({ ...message, payload: 'bad' }));
+  // The planner then knows that the tables are small, and would rather scan them.
+  await box.query('ANALYZE');
+  await box.runUntilIdle({ handlers: [handler] });
+  expect([calls, (await box.received())[0].outcome]).toEqual([1, 'failed']);
+});
 
 test('a replay corrects its own job, and spares that of a message which arrived with it, but later', async () => {
   let version = 1;
