@@ -6,7 +6,7 @@ export type HandleOptions<Payload, Tx> = InvocationOptions<Tx> & TypeOptions<Pay
 
 const OF_A_TYPE =
   `messageType handler batched onFailed remembered batchSize maxRetries retry rate onFailedKey onLeaseLost
-  isUnavailable keepQueryValues schema messages raw largeIntegers`.split(/\s+/);
+  isUnavailable keepQueryValues schema messages raw largeIntegers hasShortLockWaits`.split(/\s+/);
 
 /** Makes one run, in which these types all have the same options. */
 export function handleTypes<Payload, Tx>(

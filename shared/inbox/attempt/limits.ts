@@ -10,6 +10,8 @@ export interface AttemptLimits {
   readonly fullTime: boolean;
   /** The handler's `shareOfThread`. */
   readonly shareMs: number;
+  /** The longest wait for a lock. Reaching it is no error, and ends the attempt as `key locked`. @default its whole time */
+  readonly lockMs?: number | undefined;
   /** The lease, if it is being renewed. A frozen process must not keep its locks for longer. */
   readonly renewedLeaseMs?: number | undefined;
   /** Aborted if a renewed lease is gone. The work is then cut at once. */

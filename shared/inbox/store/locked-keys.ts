@@ -14,11 +14,9 @@ export const LOCK_REST_MS = 4_000;
 const OWED_SECONDS = 1;
 
 /** What an engine knows about locks on keys. */
-export interface LockStatements extends Pick<SettleStatements, 'write'> {
+export interface LockStatements extends Pick<SettleStatements, 'write' | 'lockedKeys'> {
   /** `SettleStatements.writeUnderKeys`, within these limits. */
   writeUnderKeys(keys: readonly KeyLease[], write: Write, limits?: TransactionLimits): Promise<Written>;
-  /** Those of the keys that another transaction has locked. It does not wait. */
-  lockedKeys(keys: readonly KeyLease[]): Promise<readonly KeyLease[]>;
   /** True if a transaction was undone because it did not get a lock. */
   isLockTimeout(error: unknown): boolean;
 }

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type Deadline, type Instant, instant, since } from '../../core/deadline.ts';
 import { defaults } from '../../core/defaults.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
@@ -156,6 +157,14 @@ export class InvocationState {
   taskEnded(): void {
     const mayClaim = this.slots.waiting < MAX_WAITING_PER_SLOT * this.slots.size;
     if (mayClaim || performance.now() - this.#changedAt > REPORT_EVERY_MS) this.changed();
+  }
+
+  /** For a task that has to wait: other tasks and claims can have its slot for this long. */
+  stepAside(ms: number): Promise<void> {
+    return this.slots.without(() => {
+      this.changed();
+      return sleep(ms);
+    });
   }
 
   /** Resolves to true at the next change, or to false when it is time to poll. */

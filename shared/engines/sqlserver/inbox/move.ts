@@ -16,7 +16,9 @@ export function moveStatements(transaction: SqlExecutor, names: Names): MoveStat
     (await executor.query(text, [JSON.stringify(list)])).rows;
   return {
     async lockKeys(keys) {
-      await send(untilError(lockKeys(names, { create: true })), distinctKeys(keys));
+      // The server can find a deadlock before a wait has timed out. The request must not be its victim.
+      const lock = `SET DEADLOCK_PRIORITY LOW;${lockKeys(names, { create: true })}`;
+      await send(untilError(lock), distinctKeys(keys));
     },
     readLeased: (claimed) =>
       send(

@@ -85,6 +85,16 @@ const cases = {
     inBatch: ['released', 'released'],
     cut: false,
   },
+  'key locked': {
+    arrange() {
+      const timeout = Object.assign(new Error('canceling statement due to lock timeout'), { code: '55P03' });
+      return { bad: firstTime(throwing(timeout)), hasShortLockWaits: true };
+    },
+    kind: undefined,
+    alone: ['handled', 'it ran again'],
+    inBatch: ['handled', 'handled', 'it ran again'],
+    cut: false,
+  },
   shutdown: {
     arrange() {
       const [skip, stop] = [stopClock(), new AbortController()];
