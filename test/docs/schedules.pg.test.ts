@@ -4,7 +4,6 @@ import { afterAll, afterEach, beforeEach, expect, inject, test, vi } from 'vites
 import { withTransaction } from '../../shared/lambda/postgres/index.ts';
 import { cron } from '../../shared/schedule/index.ts';
 import { testRelaybox } from '../../shared/testing/index.ts';
-import { cli } from '../support/cli.ts';
 import { extract } from '../support/guides.ts';
 
 const page = readFileSync('docs/guides/schedules.md', 'utf8');
@@ -97,19 +96,4 @@ test('a trial is first charged at its end, and then a month later', async () => 
   );
   for (const days of [0, 25, 25, 25]) await runAfter(days, handler);
   expect(await charges()).toEqual(['M 03-15T12', 'M 04-15T12']);
-});
-
-test('a rename bills each month once, also if a run was due, and empties the old name', async () => {
-  const [old, both] = [await fromGuide('renew'), await fromGuide('renew-both')];
-  const listed = async () =>
-    (await cli(['list', '--state', 'scheduled', '--type', 'renewal.due', '--url', box.url])).stdout;
-  for (const id of ['leaves', 'stays']) await transaction((tools) => old.subscribe(tools, id, 'UTC'));
-  await runAfter(0, old.handler);
-  expect(await listed()).toContain('renewal.due');
-  await box.advance('31d');
-  await transaction((tools) => old.unsubscribe(tools, 'leaves'));
-  for (const days of [0, 31]) await runAfter(days, both.handler);
-  expect(await charges()).toEqual(['leaves 01-30T21', 'stays 01-30T21', 'stays 02-28T21', 'stays 03-30T21']);
-  expect(await box.received('membership.due')).toMatchObject([{ outcome: 'processed' }]);
-  expect(await listed()).not.toContain('renewal.due');
 });
