@@ -43,7 +43,7 @@ export const wait = new box.NotYet(1, { maxTimes: 1 });`,
   'relaybox/host': host,
   'relaybox/schedule': `
 export const nightly = box.cron('0 3 * * *', 'UTC');
-export const renewal = box.monthly(new Date());`,
+export const renewal = box.monthly(new Date(), 'UTC');`,
   'relaybox/testing': `
 export const testBox = box.testRelaybox();
 export const tools = box.testTools();

@@ -70,7 +70,7 @@ describe('cron', () => {
 
 describe('monthly', () => {
   test("keeps its day, or takes the month's last", () => {
-    expect(times(monthly(new Date('2031-12-31T09:15Z')), '2020-01-01', 4)).toEqual([
+    expect(times(monthly(new Date('2031-12-31T09:15Z'), 'UTC'), '2020-01-01', 4)).toEqual([
       '2032-01-31T09:15',
       '2032-02-29T09:15',
       '2032-03-31T09:15',
@@ -78,8 +78,13 @@ describe('monthly', () => {
     ]);
   });
 
+  test('takes UTC for a stored payload that has no zone', () => {
+    const { since, zone } = JSON.parse('{"since":"2030-01-31T23:30Z"}');
+    expect(times(monthly(new Date(since), zone), since, 1)).toEqual(['2030-02-28T23:30']);
+  });
+
   test('finds its next time from any moment', () => {
-    const renewal = monthly(new Date('2030-01-30T09:15Z'));
+    const renewal = monthly(new Date('2030-01-30T09:15Z'), 'UTC');
     expect(times(renewal, '2040-02-29T09:14Z', 2)).toEqual(['2040-02-29T09:15', '2040-03-30T09:15']);
   });
 
