@@ -1,7 +1,6 @@
 /** What the inbox's procedures do besides the tests of both engines: older callers and isolation levels. */
 import { randomUUID } from 'node:crypto';
 import { expect, it, onTestFinished } from 'vitest';
-import { defaults } from '../../shared/core/defaults.ts';
 import type { SqlExecutor } from '../../shared/core/executor.ts';
 import {
   addRows,
@@ -61,10 +60,12 @@ onSqlServer("the inbox's procedures", (fixture) => {
     return (await fixture().rows(text, [source])).map((row) => row['value']);
   }
 
-  it('refuse a request without a version, and write nothing', async () => {
+  it('refuse the requests of a release before 0.20.0, and write nothing', async () => {
     const key = newKey();
-    for (const [procedure, request] of Object.entries({ add: [toJson(jobOf(key), 0)], cancel: key }))
-      await expect(call(procedure, request, '')).rejects.toThrow('Deploy 0.19.0 or later');
+    const requests = { add: [toJson(jobOf(key), 0)], cancel: key, get: [{ n: 0, ...key }] };
+    for (const [procedure, request] of Object.entries(requests))
+      await expect(call(procedure, request, '')).rejects.toThrow('Deploy 0.20.0 or later');
+    await expect(call('add', requests.add, ', @version = 2')).rejects.toThrow('Deploy 0.20.0 or later');
     expect(await stored(key)).toEqual([]);
   });
 
@@ -74,7 +75,7 @@ onSqlServer("the inbox's procedures", (fixture) => {
     await add(job);
     const requests = { add: [toJson(jobOf(key), 0)], cancel: key, get: [{ n: 0, ...key }] };
     for (const [procedure, request] of Object.entries(requests))
-      await expect(call(procedure, request, ', @version = 3')).rejects.toMatchObject({
+      await expect(call(procedure, request, ', @version = 4')).rejects.toMatchObject({
         number: UNKNOWN_VERSION,
       });
     expect(await stored(key)).toEqual([job.externalMessageId]);
@@ -90,13 +91,12 @@ onSqlServer("the inbox's procedures", (fixture) => {
     expect(await stored(key)).toEqual([run.externalMessageId, waiting.externalMessageId]);
   });
 
-  it('save a schedule in place, and answer 0.19.0 without its id', async () => {
+  it('save a schedule in place, also for 0.20.0', async () => {
     const key = scheduleKeyOf(newKey());
     const first = jobOf(key, { headers: { [scheduleHeaders.progress]: '{"after":1}' } });
     await add(first);
-    const save = (more: object) => call('add', [{ ...toJson(jobOf(key), 0), ...more }], ', @version = 2');
-    expect(await save({ ids: true })).toEqual([{ outcome: first.externalMessageId }]);
-    expect(await save({})).toEqual([{ outcome: 'added' }]);
+    const saved = await call('add', [{ ...toJson(jobOf(key), 0), ids: true }], ', @version = 2');
+    expect(saved).toEqual([{ outcome: first.externalMessageId }]);
     expect(await stored(key, 'Headers')).toEqual([JSON.stringify(first.headers)]);
   });
 
@@ -108,22 +108,6 @@ onSqlServer("the inbox's procedures", (fixture) => {
       committed((tx) => readStatuses(tx, fixture().names, [key, scheduleKeyOf(key)]));
     expect(await read()).toMatchObject([{ state: 'waiting' }, { nextAt: Date.parse(sendAt) }]);
     expect([await cancel(key), await read()]).toEqual(['cancelled', [null, null]]);
-  });
-
-  it.each([
-    ['store its successor', false, true],
-    ['skip its successor after a save', true, false],
-  ])('let a worker of 0.19.0 go on, and %s', async (_, isSaved, hasSuccessor) => {
-    const key = scheduleKeyOf(newKey());
-    const schedule = () => jobOf(key, { maxRetries: defaults.unlimitedRetries });
-    await add(schedule());
-    await claim(key);
-    if (isSaved) await add(schedule());
-    const successor = { ...toJson(schedule(), 0), job: 'yields' };
-    expect(await call('add', [successor], ', @version = 2')).toEqual([
-      { outcome: hasSuccessor ? 'added' : 'skipped' },
-    ]);
-    expect(await stored(key, 'State')).toEqual([1, 0]);
   });
 
   it.each(['REPEATABLE READ', 'SERIALIZABLE', 'SNAPSHOT'])(

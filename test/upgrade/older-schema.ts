@@ -5,3 +5,6 @@ import { recordedIn, releases } from '../releases/releases.ts';
 export const lastWithOlderSchema = releases.findLast(
   (release) => recordedIn(release, 'migrations/postgres').length < schemaVersion,
 );
+
+/** The newest release whose requests the routines no longer serve. */
+export const lastRefused = releases.find(({ version }) => version === '0.19.0');

@@ -1,11 +1,9 @@
-/** Schedules between today's code and 0.19.0, which stores a schedule as a chain of rows. Delete this with the code `FOR 0.19.0`. */
+/** Schedules between today's code and the last release's: beside a deployment, and after its rollback. */
 import pg from 'pg';
 import { afterEach, beforeEach, describe, expect, inject, onTestFinished, test, vi } from 'vitest';
 import { seeded } from '../../local/demo/random.ts';
 import { cron } from '../../shared/schedule/index.ts';
 import { entryOf, installed, workingTree } from '../releases/support/installation.ts';
-import { cli } from '../support/cli.ts';
-import { recountTraffic } from '../support/recount-traffic.ts';
 
 const HOUR_MS = 3_600_000;
 const START = Date.parse('2035-01-01T00:30Z');
@@ -14,7 +12,7 @@ const today = await workingTree();
 beforeEach(() => void vi.useFakeTimers({ toFake: ['Date'], now: START }));
 afterEach(() => vi.useRealTimers());
 
-describe.each(inject('builds').filter(({ version }) => version === '0.19.0'))('$version', async (release) => {
+describe.each(inject('builds').slice(-1))('$version', async (release) => {
   const old = await installed(release);
   const { testRelaybox } = await entryOf(release, './testing');
 
@@ -46,7 +44,6 @@ describe.each(inject('builds').filter(({ version }) => version === '0.19.0'))('$
       save: (by, jobKey, payload) =>
         request(by, ({ inbox }) => inbox.add({ messageType: 'fee', jobKey, payload, repeat: true })),
       cancel: (by, jobKey) => request(by, ({ inbox }) => inbox.cancel({ messageType: 'fee', jobKey })),
-      get: (by, jobKey) => request(by, ({ inbox }) => inbox.get({ messageType: 'fee', jobKey })),
       /** `meanwhile` happens when the worker has claimed its first schedule or run. */
       async work(by, { meanwhile = undefined, zone = 'UTC' } = {}) {
         whileHeld = meanwhile;
@@ -70,113 +67,8 @@ describe.each(inject('builds').filter(({ version }) => version === '0.19.0'))('$
         (await box.query('SELECT * FROM runs WHERE key = $1 ORDER BY n', [key])).map(
           ({ hour, plan }) => `${hour}:${plan}`,
         ),
-      /** Leaves the due schedules as a worker of 0.19.0 does that is killed after its claim. */
-      killWorker: () =>
-        box.query(`UPDATE inbox_messages SET state = 1, retry_count = 1, lock_token = gen_random_uuid(), locked_until_utc = now()
-          WHERE state = 0 AND next_attempt_at_utc <= now()`),
     };
   }
-
-  const overdue = async (it) => {
-    await it.work(old);
-    await it.box.advance('1h');
-  };
-  const killed = (it) => overdue(it).then(it.killWorker);
-
-  test.each([
-    ['saved', (it) => it.box.advance('1h'), ['1:1', '2:1', '3:1']],
-    ['planned', (it) => overdue(it).then(() => it.work(old)), ['1:1', '2:1', '3:1']],
-    ['overdue', overdue, ['1:1', '2:1', '3:1']],
-    [
-      'overdue and saved',
-      (it) => overdue(it).then(() => it.save(old, 'a', { plan: 2 })),
-      ['1:2', '2:2', '3:2'],
-    ],
-    ['broken at its time', (it) => overdue(it).then(() => it.work(old, { zone: 'Mars' })), ['2:1', '3:1']],
-    [
-      'broken from its start',
-      (it) => it.work(old, { zone: 'Mars' }).then(() => it.box.advance('1h')),
-      ['1:1', '2:1', '3:1'],
-    ],
-    ['claimed', killed, ['1:1', '2:1', '3:1']],
-    [
-      'claimed and saved',
-      (it) => killed(it).then(() => it.save(old, 'a', { plan: 2 })),
-      ['1:1', '2:2', '3:2'],
-    ],
-    ['claimed and cancelled', (it) => killed(it).then(() => it.cancel(old, 'a')), []],
-    [
-      'claimed, cancelled and saved',
-      (it) =>
-        killed(it)
-          .then(() => it.cancel(old, 'a'))
-          .then(() => it.save(old, 'a', { plan: 2 })),
-      ['2:2', '3:2'],
-    ],
-    [
-      'asked for a run now',
-      async (it) => {
-        await overdue(it).then(() => it.work(old));
-        await old.cli(
-          'requeue',
-          '--all',
-          '--now',
-          '--type',
-          'relaybox.schedule:fee',
-          '--yes',
-          '--url',
-          it.box.url,
-        );
-      },
-      ['1:1', '2:1', '2:1', '3:1'],
-    ],
-  ])('a schedule that it has left %s goes on as one row', async (_, leave, expected) => {
-    const it = await service();
-    await it.save(old, 'a', { plan: 1 });
-    await leave(it);
-
-    await it.migrate();
-    await it.work(today);
-    for (const _ of [1, 2]) await it.box.advance('1h').then(() => it.work(today));
-
-    expect(await it.runsOf('a')).toEqual(expected);
-    const lasts = expected.length > 0;
-    expect((await it.get(today, 'a'))?.schedule).toBe(lasts ? 'planned' : undefined);
-    expect(await it.box.query('SELECT FROM inbox_messages WHERE processed_at_utc IS NULL')).toHaveLength(
-      Number(lasts),
-    );
-  });
-
-  test.each([['doctor'], ['trace', 'a']])(
-    'its notice goes as %s advises, and the schedule stays',
-    async (...words) => {
-      const it = await service();
-      await it.save(old, 'a', { plan: 1 });
-      await it.work(old, { zone: 'Mars' });
-      await it.migrate();
-      await it.box.query("UPDATE inbox_messages SET correlation_id = 'a'");
-      const read = async (...args) => (await cli([...args, '--url', it.box.url])).stdout;
-      expect(await read('failed', '--type', 'fee')).toContain('Old notices');
-
-      const [advice] = /(?<=relaybox )discard [^"\n]*/.exec(await read(...words));
-      expect(await read(...advice.split(' '), '--yes')).toBe('1 discarded\n');
-      await it.box.advance('1h');
-      await it.work(today);
-      expect(await it.runsOf('a')).toEqual(['1:1']);
-    },
-  );
-
-  test('the rows that it has left of a schedule are no traffic, and are traced as one', async () => {
-    const it = await service();
-    await it.save(old, 'a', { plan: 1 });
-    await overdue(it).then(() => it.work(old));
-    await it.migrate();
-    await recountTraffic(it.box);
-    const read = async (...args) => (await cli([...args, '--url', it.box.url])).stdout;
-    expect((await read('status')).match(/\d+ processed/g)).toEqual(['1 processed']);
-    expect((await read('traffic')).match(/^inbox \S+( \(schedule\))?/gm)).toEqual(['inbox fee']);
-    expect(await read('trace', 'a')).toMatch(/^2 messages\./);
-  });
 
   test("a schedule that today's worker has found broken makes up its run after a rollback", async () => {
     const it = await service();

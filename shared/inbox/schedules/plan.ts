@@ -12,7 +12,7 @@ export interface Progress {
   readonly after: number | undefined;
   /** When it was saved. Of several saves that no worker has seen, the first counts. */
   readonly saved: number;
-  /** FOR 0.19.0: its operator has asked for a run now. */
+  /** STORED BY 0.19.0: its operator has asked for a run now. */
   readonly runNow: boolean;
 }
 
@@ -21,7 +21,7 @@ export interface Plan extends Times, Pick<Progress, 'after'> {}
 
 export function progressOf(headers: Headers, saved: number): Progress {
   const { [scheduleHeaders.scheduledAt]: planned, [scheduleHeaders.progress]: progress = '{}' } = headers;
-  // FOR 0.19.0: a schedule that it found broken has its planned time in `owed`, or else the time of its save in `owedAfter`.
+  // STORED BY 0.19.0: a schedule that it found broken has its planned time in `owed`, or else the time of its save in `owedAfter`.
   const { after, owed, owedAfter } = JSON.parse(progress);
   return {
     planned: planned === undefined ? owed : Date.parse(planned),

@@ -7,7 +7,7 @@ import { ConfigurationError } from '../../core/errors.ts';
 import type { Names } from '../../engines/postgres/names.ts';
 import { type Folder, NO_BASELINE, type SqlFile } from '../folder/folder.ts';
 import type { QualifiedName } from '../folder/outline.ts';
-import { byNumber, isRepeatable, ordered } from '../read/names.ts';
+import { isRepeatable } from '../read/names.ts';
 import type { FoundRecord } from './find-record.ts';
 import { type OtherRecord, otherRecordsOf } from './histories.ts';
 import { underOtherIds } from './match.ts';
@@ -40,8 +40,7 @@ export async function baselineOf(
   const numbered = files.filter(({ name }) => !isRepeatable(name));
   const last = numbered.at(-1)?.name;
   if (traces.named.length === 0 && !(traces.unknowable && baseline !== undefined)) return [];
-  if (baseline === undefined || !(baseline === last || wasLast(baseline, numbered)))
-    throw needsBaseline(folder, found, traces, last);
+  if (baseline === undefined || baseline !== last) throw needsBaseline(folder, found, traces, last);
   if (traces.missing.length > 0) {
     throw refusal(
       `baseline says that all files have run, but the database lacks tables that they create: ${listOf(traces.missing)}.`,
@@ -62,12 +61,6 @@ function needsBaseline(folder: Folder, found: FoundRecord, traces: Traces, last:
     last !== undefined && `If all have run here, set baseline: '${last}' in addMigration. ${IF_BEHIND}`,
     traces.created.length === 0 && IF_NONE,
   );
-}
-
-/** A stack may still name the file that release 0.11.0 sorted last. That release refused a journal with another order. */
-function wasLast(baseline: string, numbered: readonly SqlFile[]): boolean {
-  const names = numbered.map(({ name }) => name);
-  return baseline === names.toSorted(byNumber).at(-1) && names.at(-1) === ordered(names).at(-1);
 }
 
 function checkLevel({ source, lacking, ahead, renameSql }: OtherRecord, baseline: string): void {

@@ -1,4 +1,3 @@
-import { defaults } from '../../../core/defaults.ts';
 import type { SqlExecutor } from '../../../core/executor.ts';
 import type { MoveStatements } from '../../../inbox/store/move.ts';
 import { committed, rowsIn, seek, writing } from '../hints.ts';
@@ -47,7 +46,7 @@ function move(names: Names): string {
 UPDATE i SET [State] = IIF(m.[ends] = 1, 2, 0), [ProcessedAtUtc] = CASE WHEN m.[ends] = 1 THEN ${now} END,
   [NextAttemptAtUtc] = CASE WHEN m.[ends] = 1 THEN NULL WHEN m.[due_at] > ${afterWait} THEN m.[due_at] ELSE ${afterWait} END,
   [Headers] = m.[headers], [LastError] = m.[last_error], ${endLease},
-  [RetryCount] = 0, [MaxRetries] = ${defaults.unlimitedRetries}, [LostLeases] = 0, [Attempts] = NULL
+  [RetryCount] = 0, [LostLeases] = 0, [Attempts] = NULL
 OUTPUT ${idText('inserted.[Id]')} AS [id]
 FROM OPENJSON(@p1) WITH ([id] UNIQUEIDENTIFIER, [token] UNIQUEIDENTIFIER, [ends] BIT, [headers] NVARCHAR(MAX),
   [last_error] NVARCHAR(MAX), [wait] FLOAT, [due_at] DATETIMEOFFSET) AS m

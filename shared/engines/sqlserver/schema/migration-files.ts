@@ -16,6 +16,7 @@ export const migrationFiles = [
   '0014_job_keys.sql',
   '0015_routine_files.sql',
   '0016_lasting_schedules.sql',
+  '0017_request_versions.sql',
 ] as const;
 
 /** The schema version that this build works with. */

@@ -34,17 +34,16 @@ describe('the inbox on SQL Server', () => {
       for (const call of [() => inbox.add(tx, job), () => inbox.cancel(tx, job), () => inbox.get(tx, job)])
         await expect(call()).rejects.toThrow(/from an earlier release.*relaybox migrate/);
       expect(calls).toEqual(
-        ['add', 'cancel', 'get'].map((name) => `EXEC [dbo].[relaybox_inbox_${name}] @p1, @version = 2;`),
+        ['add', 'cancel', 'get'].map((name) => `EXEC [dbo].[relaybox_inbox_${name}] @p1, @version = 3;`),
       );
     },
   );
 
-  it('has procedures that take this version, and refuse any other with that error', () => {
+  it('has procedures that take this version, and refuse a later one with that error', () => {
     const ofInbox = procedures(sqlServerNames()).filter(({ by }) => by.startsWith('relaybox_inbox_'));
     expect(ofInbox).toHaveLength(3);
     for (const { by, text } of ofInbox) {
-      const [, version, error] =
-        /IF (?:@version|ISNULL\(@version, 0\)) <> (\d+) THROW (\d+)/.exec(text) ?? [];
+      const [, version, error] = /IF @version > (\d+) THROW (\d+)/.exec(text) ?? [];
       expect([Number(version), Number(error)], by).toEqual([REQUEST_VERSION, UNKNOWN_VERSION]);
     }
   });

@@ -142,17 +142,14 @@ describe("another tool's history", () => {
     expect(await db.deploy(PRISMA, { ...all(PRISMA), id: 'Tables2' })).toEqual([]);
   });
 
-  test.each(['20260625_c', B])(
-    'accepts %s as the last file, by the order of either release',
-    async (last) => {
-      const db = await stage(TABLES + prisma(A, B, '20260625_c'));
-      const files = { ...PRISMA, '20260625_c/migration.sql': 'DELETE FROM orders' };
-      expect(await db.warnings(files, { baseline: `${last}/migration.sql` })).toHaveLength(
-        last === B ? 1 : 0,
-      );
-      expect(await db.deploy(files)).toEqual([]);
-    },
-  );
+  test('accepts only the file that sorts last today, and names it', async () => {
+    const db = await stage(TABLES + prisma(A, B, '20260625_c'));
+    const files = { ...PRISMA, '20260625_c/migration.sql': 'DELETE FROM orders' };
+    const byNumber = { baseline: `${B}/migration.sql` };
+    expect(await db.fail(files, byNumber)).toContain("baseline: '20260625_c/migration.sql'");
+    expect(await db.warnings(files, { baseline: '20260625_c/migration.sql' })).toEqual([]);
+    expect(await db.deploy(files)).toEqual([]);
+  });
 
   test("does not let a baseline skip a journal's last file", async () => {
     const db = await stage(TABLES);

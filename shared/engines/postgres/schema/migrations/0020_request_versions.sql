@@ -1,3 +1,10 @@
--- The add passes over a key that has been deleted since its caller's snapshot.
+-- The inbox's routines serve the requests of 0.20.0 and later. The add comes first, because it refuses the older ones
+-- for which the previous save made room.
 
--- step: relaybox_inbox_add, routine 005c8352
+-- step: relaybox_inbox_add, routine 6dc68ade
+
+-- step: relaybox_schedule_save, routine 6dbdfc12
+
+-- step: relaybox_inbox_cancel, routine e7610677
+
+-- step: relaybox_inbox_get, routine 626a013f

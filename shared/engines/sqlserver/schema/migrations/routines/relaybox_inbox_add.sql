@@ -18,14 +18,16 @@ AS
 BEGIN
   SET NOCOUNT ON;
   SET XACT_ABORT OFF;
-  IF @version IS NULL THROW 51207, N'Relaybox: this database no longer serves this release. Deploy 0.19.0 or later', 1;
-  IF @version <> 2 THROW 51206, N'Relaybox: relaybox_inbox_add does not know this version of the request', 1;
+  -- 0.19.0 sends 2 like 0.20.0, but no `ids`. Its worker would finish a schedule's row, and so end the schedule.
+  IF @version = 2 AND JSON_VALUE(@messages, '$[0].ids') IS NULL SET @version = 1;
+  IF ISNULL(@version, 0) < 2 THROW 51207, N'Relaybox: this database no longer serves this release. Deploy 0.20.0 or later', 1;
+  IF @version > 3 THROW 51206, N'Relaybox: relaybox_inbox_add does not know this version of the request', 1;
   IF @@TRANCOUNT = 0 THROW 51201, N'Relaybox: inbox.add needs a transaction', 1;
   DECLARE @noHead BIGINT = 9223372036854775807, @digest BINARY(32), @key BINARY(32), @n INT, @sequence BIGINT,
     @type NVARCHAR(200), @lane BINARY(32), @tries INT, @now DATETIMEOFFSET, @id UNIQUEIDENTIFIER, @job NVARCHAR(20),
     @delayMs BIGINT, @sendAt DATETIMEOFFSET, @due DATETIMEOFFSET, @mayWait BIT, @keepsTime BIT, @replayOf BIGINT,
     @oldSequence BIGINT, @oldCreated DATETIMEOFFSET, @oldDue DATETIMEOFFSET, @payload NVARCHAR(MAX), @headers NVARCHAR(MAX),
-    @correlationId NVARCHAR(200), @outcome NVARCHAR(20), @inReplay BIT, @takesIds BIT;
+    @correlationId NVARCHAR(200), @outcome NVARCHAR(20);
   DECLARE @waiting TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY);
   DECLARE @replayed TABLE ([Sequence] BIGINT NOT NULL);
   DECLARE @replaced TABLE ([Sequence] BIGINT NOT NULL, [CreatedAtUtc] DATETIMEOFFSET NOT NULL, [NextAttemptAtUtc] DATETIMEOFFSET NULL);
@@ -104,9 +106,7 @@ BEGIN
       FROM @input AS r WHERE r.[n] > @n AND r.[Job] IS NOT NULL AND r.[Source] COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%'
       ORDER BY r.[n];
       IF @@ROWCOUNT = 0 BREAK;
-      IF @takesIds IS NULL
-        SELECT @inReplay = IIF(@replayOf IS NULL, 0, 1), @takesIds = IIF(JSON_VALUE(@messages, '$[0].ids') IS NULL, 0, 1);
-      EXEC {{schema}}.[relaybox_schedule_save] @key, @sequence, @payload, @correlationId, @job, @inReplay, @takesIds,
+      EXEC {{schema}}.[relaybox_schedule_save] @key, @sequence, @payload, @correlationId, @job, NULL, NULL,
         @headers OUTPUT, @outcome OUTPUT, @id OUTPUT;
       UPDATE @input SET [Headers] = @headers, [Outcome] = @outcome, [ScheduleId] = @id WHERE [n] = @n;
     END;

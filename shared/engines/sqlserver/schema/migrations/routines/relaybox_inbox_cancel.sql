@@ -10,8 +10,8 @@ CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_inbox_cancel] @message NVARCHAR(M
 AS
 BEGIN
   SET NOCOUNT ON;
-  IF @version IS NULL THROW 51207, N'Relaybox: this database no longer serves this release. Deploy 0.19.0 or later', 1;
-  IF @version <> 2 THROW 51206, N'Relaybox: relaybox_inbox_cancel does not know this version of the request', 1;
+  IF ISNULL(@version, 0) < 2 THROW 51207, N'Relaybox: this database no longer serves this release. Deploy 0.20.0 or later', 1;
+  IF @version > 3 THROW 51206, N'Relaybox: relaybox_inbox_cancel does not know this version of the request', 1;
   IF @@TRANCOUNT = 0 THROW 51201, N'Relaybox: inbox.cancel needs a transaction', 1;
   DECLARE @outcome NVARCHAR(20) = N'unknown', @digest BINARY(32), @id UNIQUEIDENTIFIER, @due DATETIMEOFFSET, @deleted INT,
     @error INT, @got INT, @name NVARCHAR(255), @consumer NVARCHAR(200), @source NVARCHAR(200), @externalId NVARCHAR(300),

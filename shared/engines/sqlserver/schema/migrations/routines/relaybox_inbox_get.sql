@@ -11,7 +11,8 @@ AS
 BEGIN
   SET NOCOUNT ON;
   SET XACT_ABORT OFF;
-  IF ISNULL(@version, 0) <> 2 THROW 51206, N'Relaybox: relaybox_inbox_get does not know this version of the request', 1;
+  IF ISNULL(@version, 0) < 2 THROW 51207, N'Relaybox: this database no longer serves this release. Deploy 0.20.0 or later', 1;
+  IF @version > 3 THROW 51206, N'Relaybox: relaybox_inbox_get does not know this version of the request', 1;
   DECLARE @now DATETIMEOFFSET = TODATETIMEOFFSET(SYSUTCDATETIME(), 0), @epoch DATETIMEOFFSET = '1970-01-01T00:00:00+00:00',
     @none UNIQUEIDENTIFIER = '00000000-0000-0000-0000-000000000000', @tries INT = 0;
   -- What was asked for, and the row that it names.
@@ -75,7 +76,7 @@ BEGIN
       SET @tries += 1;
     END;
 
-    -- FOR 0.19.0: its cancel has marked a claimed schedule as `ended`.
+    -- STORED BY 0.19.0: its cancel has marked a claimed schedule as `ended`.
     DELETE FROM @rows WHERE [IsSchedule] = 1 AND ([State] NOT IN (N'waiting', N'running') OR [Progress] = N'ended');
     UPDATE @rows SET [MessageType] = SUBSTRING([MessageType], LEN(N'relaybox.schedule:') + 1, 200), [KeyDigest] = NULL WHERE [IsSchedule] = 1;
     UPDATE @rows SET [LaneDigest] = {{inbox_lane}} WHERE [State] = N'waiting';

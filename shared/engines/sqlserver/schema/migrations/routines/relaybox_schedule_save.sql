@@ -3,25 +3,26 @@
 --
 -- It sets @outcome to `added` if it has changed the key's schedule in place, and to `skipped` if it has left it alone. @id
 -- is then that schedule's id, if it has one. Otherwise @outcome is null, and the caller stores a new row with @headers.
+-- @inReplay and @takesIds are unused. The previous `relaybox_inbox_add` passes them until its own step has run.
 CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_schedule_save] @key BINARY(32), @sequence BIGINT, @payload NVARCHAR(MAX),
   @correlationId NVARCHAR(200), @job NVARCHAR(20), @inReplay BIT, @takesIds BIT, @headers NVARCHAR(MAX) OUTPUT,
   @outcome NVARCHAR(20) OUTPUT, @id UNIQUEIDENTIFIER OUTPUT
 AS
 BEGIN
   SET NOCOUNT ON;
-  DECLARE @stored UNIQUEIDENTIFIER, @state INT, @maxRetries INT, @due DATETIMEOFFSET, @failed BIT, @old NVARCHAR(MAX),
+  DECLARE @stored UNIQUEIDENTIFIER, @due DATETIMEOFFSET, @failed BIT, @old NVARCHAR(MAX),
     @progress NVARCHAR(4000), @now DATETIMEOFFSET, @owes BIT;
   SELECT @outcome = NULL, @id = NULL;
   -- The index and the row are read in separate statements, because a lookup could deadlock with a mark.
   SELECT TOP (1) @stored = i.[Id] FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
   WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key ORDER BY i.[Sequence] DESC;
-  SELECT @state = i.[State], @maxRetries = i.[MaxRetries], @due = i.[NextAttemptAtUtc], @failed = IIF(i.[LastError] IS NULL, 0, 1),
+  SELECT @due = i.[NextAttemptAtUtc], @failed = IIF(i.[LastError] IS NULL, 0, 1),
     @old = CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END
   FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @stored;
   -- A time that came between two readings of the clock would be neither owed nor later than the save.
   SET @now = TODATETIMEOFFSET(SYSUTCDATETIME(), 0);
   SET @progress = JSON_VALUE(@old, '$."relaybox-schedule"');
-  -- FOR 0.19.0: its cancel has marked a claimed schedule as `ended`.
+  -- STORED BY 0.19.0: its cancel has marked a claimed schedule as `ended`.
   IF @progress = N'ended' SET @stored = NULL;
   IF @stored IS NULL
   BEGIN
@@ -31,20 +32,9 @@ BEGIN
   END;
   -- JSON_MODIFY leaves a null out.
   IF @job = N'replaces' SET @headers = JSON_MODIFY(ISNULL(@headers, N'{}'), '$."relaybox-schedule"', @progress);
+  -- STORED BY 0.19.0: its operator has asked for a run now.
+  IF @job = N'replaces' SET @headers = JSON_MODIFY(@headers, '$."relaybox-run-now"', JSON_VALUE(@old, '$."relaybox-run-now"'));
   SET @id = @stored;
-
-  -- FOR 0.19.0, FROM HERE. Delete this once nobody rolls back to it.
-  -- Its worker finishes the row that it has claimed, and adds a successor that `yields`. A save in that row would be
-  -- lost, so the save goes behind it as a new row, and the successor is skipped. Its "Run now" needs the same.
-  -- Only its workers claim a schedule with the highest MaxRetries.
-  IF @inReplay = 0 AND ((@state = 1 AND @maxRetries = 2147483647) OR JSON_VALUE(@old, '$."relaybox-run-now"') IS NOT NULL)
-  BEGIN
-    SET @id = NULL;
-    RETURN;
-  END;
-  -- Its functions send no `ids`, and know no id as an outcome.
-  IF @takesIds = 0 SET @id = NULL;
-  -- FOR 0.19.0, TO HERE.
 
   -- A replay changes no schedule either.
   SET @outcome = IIF(@job = N'yields', N'skipped', N'added');

@@ -1,0 +1,10 @@
+-- The inbox's routines serve the requests of 0.20.0 and later. The add comes last, because it no longer passes what the
+-- previous save needs.
+
+-- step: relaybox_schedule_save, routine 013d9b7e
+
+-- step: relaybox_inbox_cancel, routine e26a3603
+
+-- step: relaybox_inbox_get, routine 4a6a3765
+
+-- step: relaybox_inbox_add, routine 0d93b73b
