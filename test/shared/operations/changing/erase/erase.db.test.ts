@@ -191,7 +191,7 @@ it('reports the fields that stay, also on a second run, and never quotes them', 
     expect(answer.changed).toHaveLength(erased);
     expect(answer.remaining.flatMap(({ id }) => id ?? []).sort()).toEqual(ids.sort());
     expect(answer.remaining.filter(({ id }) => id === null).map(({ reason }) => reason)).toEqual([
-      expect.stringContaining('relaybox resume --destination orders'),
+      expect.stringContaining('run "relaybox resume --destination orders"'),
       expect.stringContaining('1 row of'),
     ]);
     expect(JSON.stringify(answer)).not.toContain(ADDRESS);
