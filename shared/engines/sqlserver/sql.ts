@@ -1,5 +1,5 @@
 import { defaults } from '../../core/defaults.ts';
-import { JOB_SOURCE_PREFIX } from '../../message/job-key.ts';
+import { ADDED_BY, ADDED_LATE, JOB_SOURCE_PREFIX } from '../../message/job-key.ts';
 
 /** The collation of our own text columns. It compares code points, but still ignores trailing spaces. */
 export const BINARY = 'Latin1_General_100_BIN2';
@@ -121,4 +121,25 @@ export function free(alias: string): string {
 /** The inbox row is a job with a `jobKey`. */
 export function isKeyedJob(alias: string): string {
   return `${alias}.[Source] LIKE N'${JOB_SOURCE_PREFIX}%'`;
+}
+
+/**
+ * No worker has claimed this keyed job, so it may be replaced or cancelled. Any other may have called a provider under its
+ * id. A refunded attempt leaves an error or a history, and a release leaves a start time.
+ */
+export function isUnclaimed(alias: string): string {
+  return `(${alias}.[State] = 0 AND ${alias}.[LastError] IS NULL AND ${alias}.[Attempts] IS NULL
+    AND ${alias}.[AttemptStartedAtUtc] IS NULL AND ISNULL(${alias}.[Replays], 0) = 0)`;
+}
+
+/**
+ * A replay may remove this keyed job, because one of its messages or an earlier one has added it. A message that ran late,
+ * as after a delay, is as early as its job. The table `@replayed` has the messages' sequences, and `@replayOf` the lowest.
+ */
+export function replayMayRemove(alias: string): string {
+  const header = (name: string): string =>
+    `JSON_VALUE(CASE WHEN ISJSON(${alias}.[Headers]) = 1 THEN ${alias}.[Headers] END, '$."${name}"')`;
+  const addedBy = `TRY_CONVERT(BIGINT, ${header(ADDED_BY)})`;
+  return `(${addedBy} IN (SELECT p.[Sequence] FROM @replayed AS p)
+    OR CASE WHEN ${header(ADDED_LATE)} IS NOT NULL THEN ${alias}.[Sequence] ELSE ${addedBy} END < @replayOf)`;
 }

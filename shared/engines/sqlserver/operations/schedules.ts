@@ -12,8 +12,8 @@ import type { InboxDatabase } from '../driver/database.ts';
 import { besides, by, committed, dirty, rowsIn, seek, writing } from '../hints.ts';
 import { changeUnderKeys, distinctKeys } from '../inbox/keys.ts';
 import type { Names } from '../names.ts';
-import { idText, iso, now, untilError } from '../sql.ts';
-import { asSeen, inTransaction, isBroken, tried } from './shared.ts';
+import { idText, iso, isUnclaimed, now, untilError } from '../sql.ts';
+import { asSeen, inTransaction, isBroken } from './shared.ts';
 
 /** The inbox row `i` is a schedule, or has been one. */
 export const isSchedule = `i.[Source] LIKE N'${jobSource(SCHEDULE_PREFIX)}%' AND i.[PartitionKey] IS NOT NULL`;
@@ -65,7 +65,7 @@ INSERT INTO @asked ([Id], [RunId], [Waiting], [Source], [MessageType], [Consumer
 SELECT i.[Id], d.[runId], (
     SELECT TOP (1) w.[Id] FROM @runs AS r INNER LOOP JOIN ${names.inbox} AS w ${writing} ON w.[Id] = r.[Id]
     WHERE r.[ScheduleId] = d.[id]
-      AND ${besides(`w.[State] = 0 AND NOT ${tried('w')} AND w.[AttemptStartedAtUtc] IS NULL AND ISNULL(w.[Replays], 0) = 0`)}
+      AND ${besides(isUnclaimed('w'))}
   ), d.[source], d.[messageType], i.[Consumer], i.[PartitionKey], i.[Payload], i.[CorrelationId],
   JSON_MODIFY(${lasting}, '$."${scheduleHeaders.scheduledAt}"', ${iso(now)})
 FROM ${given} INNER LOOP JOIN ${names.inbox} AS i ${writing} ON i.[Id] = d.[id]

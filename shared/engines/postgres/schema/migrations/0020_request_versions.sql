@@ -1,10 +1,10 @@
 -- The inbox's routines serve the requests of 0.20.0 and later. The add comes first, because it refuses the older ones
 -- for which the previous save made room.
 
--- step: relaybox_inbox_add, routine 6dc68ade
+-- step: relaybox_inbox_add, routine 019b6e12
 
 -- step: relaybox_schedule_save, routine 6dbdfc12
 
--- step: relaybox_inbox_cancel, routine e7610677
+-- step: relaybox_inbox_cancel, routine 020cc83a
 
 -- step: relaybox_inbox_get, routine 626a013f

@@ -3,8 +3,8 @@
 
 -- step: relaybox_schedule_save, routine 013d9b7e
 
--- step: relaybox_inbox_cancel, routine e26a3603
+-- step: relaybox_inbox_cancel, routine 17b1fed7
 
 -- step: relaybox_inbox_get, routine 4a6a3765
 
--- step: relaybox_inbox_add, routine 0d93b73b
+-- step: relaybox_inbox_add, routine b70aa3d6

@@ -10,6 +10,7 @@
 --   `replayOf`   the sequences of the replayed messages
 --
 -- A job with a `jobKey` is an ordered message whose source starts with 'relaybox-job:', and it may have a due time.
+-- ../../../sql.ts has the two conditions on such a job `i`, as `isUnclaimed` and `replayMayRemove`.
 --
 -- It goes row by row, because only a loop takes locks in a certain order. If two sessions insert one key or message, the
 -- second waits and gets a duplicate key. XACT_ABORT OFF keeps the caller's transaction usable then.
@@ -169,17 +170,11 @@ BEGIN
       SELECT i.[Id] FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
       WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[State] = 0 AND i.[Sequence] < @sequence;
 
-      -- Only a job that was never claimed may go. Any other may have called a provider under its id.
       IF @job = N'replaces' OR @replayOf IS NOT NULL
         DELETE i OUTPUT deleted.[Sequence], deleted.[CreatedAtUtc], deleted.[NextAttemptAtUtc]
         INTO @replaced ([Sequence], [CreatedAtUtc], [NextAttemptAtUtc])
         FROM @waiting AS w INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = w.[Id]
-        WHERE 1 = CASE WHEN i.[State] = 0 AND i.[LastError] IS NULL AND i.[Attempts] IS NULL AND i.[AttemptStartedAtUtc] IS NULL
-          AND ISNULL(i.[Replays], 0) = 0 AND (@job = N'replaces'
-            OR TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) IN (SELECT p.[Sequence] FROM @replayed AS p)
-            OR CASE WHEN JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-late"') IS NOT NULL THEN i.[Sequence]
-              ELSE TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) END < @replayOf)
-          THEN 1 ELSE 0 END;
+        WHERE 1 = CASE WHEN {{is_unclaimed}} AND (@job = N'replaces' OR {{replay_may_remove}}) THEN 1 ELSE 0 END;
       SET @oldSequence = NULL;
       SELECT TOP (1) @oldSequence = o.[Sequence], @oldCreated = o.[CreatedAtUtc], @oldDue = o.[NextAttemptAtUtc]
       FROM @replaced AS o ORDER BY o.[Sequence];

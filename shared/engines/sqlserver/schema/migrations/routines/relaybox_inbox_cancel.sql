@@ -131,12 +131,7 @@ BEGIN
         -- A job goes only if it was never claimed.
         DELETE i FROM @waiting AS w INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = w.[Id]
         WHERE 1 = CASE WHEN i.[Id] <> @jobId THEN 0 WHEN @ofSchedule = 1 THEN IIF(@replayOf IS NULL, 1, 0)
-          WHEN i.[State] = 0 AND i.[LastError] IS NULL AND i.[Attempts] IS NULL AND i.[AttemptStartedAtUtc] IS NULL
-          AND ISNULL(i.[Replays], 0) = 0 AND (@replayOf IS NULL
-            OR TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) IN (SELECT p.[Sequence] FROM @replayed AS p)
-            OR CASE WHEN JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-late"') IS NOT NULL THEN i.[Sequence]
-              ELSE TRY_CONVERT(BIGINT, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-added-by"')) END < @replayOf)
-          THEN 1 ELSE 0 END;
+          WHEN {{is_unclaimed}} AND (@replayOf IS NULL OR {{replay_may_remove}}) THEN 1 ELSE 0 END;
         IF @@ROWCOUNT > 0 AND @outcome = N'unknown' SET @outcome = N'cancelled';
 
         -- The head is the earlier of two rows. A mark can move a job from the first index to the second without its key's
