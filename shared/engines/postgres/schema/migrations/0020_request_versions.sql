@@ -5,6 +5,6 @@
 
 -- step: relaybox_schedule_save, routine 6dbdfc12
 
--- step: relaybox_inbox_cancel, routine 020cc83a
+-- step: relaybox_inbox_cancel, routine f8875823
 
 -- step: relaybox_inbox_get, routine 626a013f

@@ -3,7 +3,7 @@
 
 -- step: relaybox_schedule_save, routine 013d9b7e
 
--- step: relaybox_inbox_cancel, routine 17b1fed7
+-- step: relaybox_inbox_cancel, routine 675a6d5c
 
 -- step: relaybox_inbox_get, routine 4a6a3765
 

@@ -15,7 +15,7 @@ import { findings, waitsForJobs } from './rules.ts';
 const routines = procedures(names).map(({ by, text }) => ({ by, text: text.replace(/--.*/g, '') }));
 
 /** `relaybox_inbox_cancel` gets past this point only if it has locked no row, so each half is a transaction of its own. */
-const KEYED_HALF = /(?=IF @outcome = N'unknown' AND CONVERT)/;
+const KEYED_HALF = /(?=IF @externalId IS NULL SELECT)/;
 
 /** A procedure runs in its caller's transaction. */
 const cancels = routines

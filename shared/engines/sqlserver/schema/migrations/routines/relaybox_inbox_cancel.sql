@@ -1,11 +1,10 @@
 -- `inbox.cancel`. Takes a message as JSON, and returns the outcome. It refuses a @version that it does not know.
 -- The message has a consumer, a source, and these fields:
 --   `externalMessageId` or `partitionKey`  the first for an id, and the second for a `jobKey`
---   `replayOf`  in a replay, the sequences of the replayed messages, lowest first. Only a keyed job that one of them or
---               an earlier message has added may go. A message that ran late, as after a delay, is as early as its job
+--   `replayOf`  in a replay, the sequences of the replayed messages, lowest first
 --
--- A claim skips locked rows. So a row that is still not due once the delete has locked it has not been claimed, and will
--- not be until this transaction ends.
+-- It cancels one of three things: a delayed job by its id, a keyed job by its id, or a whole key with its schedule.
+-- Step 1 is the first, and the later steps serve the other two. relaybox_inbox_add.sql explains the conditions on a keyed job.
 CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_inbox_cancel] @message NVARCHAR(MAX), @version INT = NULL
 AS
 BEGIN
@@ -13,21 +12,27 @@ BEGIN
   IF ISNULL(@version, 0) < 2 THROW 51207, N'Relaybox: this database no longer serves this release. Deploy 0.20.0 or later', 1;
   IF @version > 3 THROW 51206, N'Relaybox: relaybox_inbox_cancel does not know this version of the request', 1;
   IF @@TRANCOUNT = 0 THROW 51201, N'Relaybox: inbox.cancel needs a transaction', 1;
-  DECLARE @outcome NVARCHAR(20) = N'unknown', @digest BINARY(32), @id UNIQUEIDENTIFIER, @due DATETIMEOFFSET, @deleted INT,
-    @error INT, @got INT, @name NVARCHAR(255), @consumer NVARCHAR(200), @source NVARCHAR(200), @externalId NVARCHAR(300),
-    @partitionKey NVARCHAR(200), @replayOf BIGINT, @jobId UNIQUEIDENTIFIER, @key BINARY(32), @tries INT,
-    @head UNIQUEIDENTIFIER, @sequence BIGINT, @type NVARCHAR(200), @lane BINARY(32), @state INT,
-    @otherSource NVARCHAR(200), @ofSchedule BIT;
+  DECLARE @consumer NVARCHAR(200), @source NVARCHAR(200), @externalId NVARCHAR(300), @givenKey NVARCHAR(200), @digest BINARY(32),
+    @replayOf BIGINT, @hasRemoved BIT = 0, @hasLeft BIT = 0;
+  -- For step 1.
+  DECLARE @name NVARCHAR(255), @got INT, @id UNIQUEIDENTIFIER, @due DATETIMEOFFSET, @deleted INT, @error INT;
+  -- The key that the message names, or that its row has. @onlyJob is set unless the whole key is cancelled.
+  DECLARE @keySource NVARCHAR(200), @jobKey NVARCHAR(200), @onlyJob UNIQUEIDENTIFIER, @namesSchedule BIT, @otherSource NVARCHAR(200);
+  -- One of that key's two rows in InboxKeys, and its head.
+  DECLARE @key BINARY(32), @tries INT, @ofSchedule BIT, @head UNIQUEIDENTIFIER, @sequence BIGINT, @type NVARCHAR(200),
+    @lane BINARY(32), @state INT, @headDue DATETIMEOFFSET;
   DECLARE @keys TABLE ([KeyDigest] BINARY(32) NOT NULL PRIMARY KEY, [Source] NVARCHAR(200) NOT NULL);
   DECLARE @replayed TABLE ([Sequence] BIGINT NOT NULL);
   DECLARE @waiting TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY);
   SELECT @digest = {{inbox_identity}}, @consumer = g.[Consumer], @source = g.[Source], @externalId = g.[ExternalMessageId],
-    @partitionKey = CASE WHEN g.[ExternalMessageId] IS NULL THEN g.[PartitionKey] END
+    @givenKey = g.[PartitionKey]
   FROM OPENJSON(@message) WITH ([Consumer] NVARCHAR(200) '$.consumer', [Source] NVARCHAR(200) '$.source',
     [ExternalMessageId] NVARCHAR(300) '$.externalMessageId', [PartitionKey] NVARCHAR(200) '$.partitionKey') AS g;
   INSERT INTO @replayed ([Sequence]) SELECT CONVERT(BIGINT, g.[value]) FROM OPENJSON(@message, '$.replayOf') AS g;
   SET @replayOf = (SELECT MIN(p.[Sequence]) FROM @replayed AS p);
 
+  -- 1. CANCEL a delayed job. A claim skips locked rows. So a row that is still not due once the delete has locked it has
+  -- not been claimed, and will not be until this transaction ends.
   IF @externalId IS NOT NULL
   BEGIN
     -- Cancels of one message take turns, even while it has no row, so the last move wins.
@@ -38,7 +43,7 @@ BEGIN
     -- Only a job that has never run may go. Every other row must stay, to recognise its duplicates. A refunded attempt leaves
     -- RetryCount at 0, but it leaves an error or a history. Another program's row that is due from its creation has no delay,
     -- even if that program's clock is ahead.
-    SELECT @outcome = N'too-late', @id = i.[Id],
+    SELECT @id = i.[Id],
       @due = IIF(i.[State] = 0 AND i.[RetryCount] = 0 AND i.[LastError] IS NULL AND i.[Attempts] IS NULL AND ISNULL(i.[Replays], 0) = 0
         AND i.[PartitionKey] IS NULL AND i.[NextAttemptAtUtc] > i.[CreatedAtUtc], i.[NextAttemptAtUtc], NULL)
     FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Identity] = @digest;
@@ -51,41 +56,45 @@ BEGIN
       WHERE i.[Id] = @id AND 1 = CASE WHEN i.[State] = 0 AND i.[RetryCount] = 0 AND i.[NextAttemptAtUtc] = @due THEN 1 ELSE 0 END;
       SELECT @deleted = @@ROWCOUNT, @error = @@ERROR;
       IF @error <> 0 RETURN;
-      IF @deleted = 1 AND @due > TODATETIMEOFFSET(SYSUTCDATETIME(), 0) SET @outcome = N'cancelled';
+      IF @deleted = 1 AND @due > TODATETIMEOFFSET(SYSUTCDATETIME(), 0) SET @hasRemoved = 1;
       ELSE ROLLBACK TRANSACTION relaybox_inbox_cancel;
     END;
-
-    -- The id that `add` has returned for a `jobKey` is the row's own. Texts are compared as bytes, because collations
-    -- ignore case and trailing spaces.
-    IF @outcome = N'unknown' AND CONVERT(VARBINARY(400), @source) = CONVERT(VARBINARY(400), N'self')
-      SET @jobId = TRY_CONVERT(UNIQUEIDENTIFIER, @externalId);
-    IF @jobId IS NOT NULL
+    IF @id IS NOT NULL
     BEGIN
-      SELECT @source = i.[Source], @partitionKey = i.[PartitionKey]
-      FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK)
-      WHERE i.[Id] = @jobId AND CONVERT(VARBINARY(400), ISNULL(i.[Consumer], N'')) = CONVERT(VARBINARY(400), @consumer)
-        AND CONVERT(VARBINARY(600), i.[ExternalMessageId]) = CONVERT(VARBINARY(600), @externalId);
-      IF @@ERROR <> 0 RETURN;
+      SELECT IIF(@hasRemoved = 1, N'cancelled', N'too-late') AS [outcome];
+      RETURN;
     END;
   END;
 
-  -- Ordered messages have keys too, and no producer may remove those.
-  IF @partitionKey IS NOT NULL AND @source COLLATE {{binary}} LIKE N'relaybox-job:%'
+  -- 2. FIND the key. The id that `add` has returned for a `jobKey` is the row's own. Texts are compared as bytes, because
+  -- collations ignore case and trailing spaces.
+  IF @externalId IS NULL SELECT @keySource = @source, @jobKey = @givenKey;
+  IF CONVERT(VARBINARY(400), @source) = CONVERT(VARBINARY(400), N'self') SET @onlyJob = TRY_CONVERT(UNIQUEIDENTIFIER, @externalId);
+  IF @onlyJob IS NOT NULL
   BEGIN
-    -- A schedule and its runs share their key, under two sources. A schedule's source is 18 characters longer, so a type
-    -- that is too long for it has no schedule.
-    SET @ofSchedule = IIF(@source COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%', 1, 0);
-    IF @jobId IS NULL AND DATALENGTH(@source) / 2 + 18 <= 200
-      SET @otherSource = STUFF(@source, 1, LEN(N'relaybox-job:'), N'relaybox-job:relaybox.schedule:');
-    IF @jobId IS NOT NULL AND @ofSchedule = 1
-      SET @otherSource = STUFF(@source, 1, LEN(N'relaybox-job:relaybox.schedule:'), N'relaybox-job:');
+    SELECT @keySource = i.[Source], @jobKey = i.[PartitionKey]
+    FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK)
+    WHERE i.[Id] = @onlyJob AND CONVERT(VARBINARY(400), ISNULL(i.[Consumer], N'')) = CONVERT(VARBINARY(400), @consumer)
+      AND CONVERT(VARBINARY(600), i.[ExternalMessageId]) = CONVERT(VARBINARY(600), @externalId);
+    IF @@ERROR <> 0 RETURN;
+  END;
+
+  -- Ordered messages have keys too, and no producer may remove those.
+  IF @jobKey IS NOT NULL AND @keySource COLLATE {{binary}} LIKE N'relaybox-job:%'
+  BEGIN
+    -- 3. LOCK the key, as an add does. A schedule and its runs share it, under two sources. A schedule's source is 18
+    -- characters longer, so a type that is too long for it has no schedule.
+    SET @namesSchedule = IIF(@keySource COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%', 1, 0);
+    IF @onlyJob IS NULL AND DATALENGTH(@keySource) / 2 + 18 <= 200
+      SET @otherSource = STUFF(@keySource, 1, LEN(N'relaybox-job:'), N'relaybox-job:relaybox.schedule:');
+    IF @onlyJob IS NOT NULL AND @namesSchedule = 1
+      SET @otherSource = STUFF(@keySource, 1, LEN(N'relaybox-job:relaybox.schedule:'), N'relaybox-job:');
     INSERT INTO @keys ([KeyDigest], [Source])
     SELECT {{inbox_key}}, g.[Source] FROM (
-      SELECT @consumer AS [Consumer], @source AS [Source], @partitionKey AS [PartitionKey]
-      UNION ALL SELECT @consumer, @otherSource, @partitionKey
+      SELECT @consumer AS [Consumer], @keySource AS [Source], @jobKey AS [PartitionKey]
+      UNION ALL SELECT @consumer, @otherSource, @jobKey
     ) AS g WHERE g.[Source] IS NOT NULL;
 
-    -- These are the steps of an add that replaces a job, without the new job.
     SET XACT_ABORT OFF;
     SAVE TRANSACTION relaybox_inbox_cancel;
     BEGIN TRY
@@ -100,7 +109,7 @@ BEGIN
           IF @@ROWCOUNT = 1 BREAK;
           BEGIN TRY
             INSERT INTO {{keys}} ([KeyDigest], [Consumer], [Source], [PartitionKey], [LaneDigest], [HeadSequence], [HeadType])
-            SELECT @key, @consumer, w.[Source], @partitionKey, 0x, 0, N'' FROM @keys AS w WHERE w.[KeyDigest] = @key;
+            SELECT @key, @consumer, w.[Source], @jobKey, 0x, 0, N'' FROM @keys AS w WHERE w.[KeyDigest] = @key;
             BREAK;
           END TRY
           BEGIN CATCH
@@ -112,10 +121,10 @@ BEGIN
       END;
 
       -- A schedule's id stands for its whole key, until that schedule ends.
-      IF @ofSchedule = 1 AND EXISTS (
+      IF @namesSchedule = 1 AND EXISTS (
         SELECT 1 FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK)
-        WHERE i.[Id] = @jobId AND 1 = CASE WHEN i.[ProcessedAtUtc] IS NULL THEN 1 ELSE 0 END
-      ) SET @jobId = NULL;
+        WHERE i.[Id] = @onlyJob AND 1 = CASE WHEN i.[ProcessedAtUtc] IS NULL THEN 1 ELSE 0 END
+      ) SET @onlyJob = NULL;
 
       SET @key = (SELECT MIN(w.[KeyDigest]) FROM @keys AS w);
       WHILE @key IS NOT NULL
@@ -123,21 +132,20 @@ BEGIN
         SELECT @ofSchedule = IIF(w.[Source] COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%', 1, 0), @head = NULL,
           @sequence = 9223372036854775807
         FROM @keys AS w WHERE w.[KeyDigest] = @key;
+        -- 4. DELETE what may go. A schedule always may, except in a replay. A worker that has claimed it then writes nothing for it.
         DELETE FROM @waiting;
         INSERT INTO @waiting ([Id])
         SELECT i.[Id] FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
         WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND (i.[State] = 0 OR @ofSchedule = 1);
-        -- A schedule always goes, except in a replay. A worker that has claimed it then writes nothing for it.
-        -- A job goes only if it was never claimed.
         DELETE i FROM @waiting AS w INNER LOOP JOIN {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) ON i.[Id] = w.[Id]
-        WHERE 1 = CASE WHEN i.[Id] <> @jobId THEN 0 WHEN @ofSchedule = 1 THEN IIF(@replayOf IS NULL, 1, 0)
+        WHERE 1 = CASE WHEN i.[Id] <> @onlyJob THEN 0 WHEN @ofSchedule = 1 THEN IIF(@replayOf IS NULL, 1, 0)
           WHEN {{is_unclaimed}} AND (@replayOf IS NULL OR {{replay_may_remove}}) THEN 1 ELSE 0 END;
-        IF @@ROWCOUNT > 0 AND @outcome = N'unknown' SET @outcome = N'cancelled';
+        IF @@ROWCOUNT > 0 SET @hasRemoved = 1;
 
-        -- The head is the earlier of two rows. A mark can move a job from the first index to the second without its key's
-        -- lock, so they are read in that order.
+        -- 5. POINT the key at its head, or delete it if it has none. The head is the earlier of two rows. A mark can move a
+        -- job from the first index to the second without its key's lock, so they are read in that order.
         SELECT TOP (1) @head = i.[Id], @sequence = i.[Sequence], @type = i.[MessageType], @lane = i.[LaneDigest], @state = i.[State],
-          @due = i.[NextAttemptAtUtc]
+          @headDue = i.[NextAttemptAtUtc]
         FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, INDEX({{inbox_index_key}}), FORCESEEK)
         WHERE i.[PartitionKey] IS NOT NULL AND i.[ProcessedAtUtc] IS NULL AND i.[KeyDigest] = @key AND i.[State] IN (0, 1, 3) ORDER BY i.[Sequence];
         SELECT TOP (1) @head = i.[Id], @sequence = i.[Sequence], @type = i.[MessageType], @lane = i.[LaneDigest], @state = i.[State]
@@ -148,21 +156,23 @@ BEGIN
         ELSE
         BEGIN
           UPDATE k SET [HeadSequence] = @sequence, [HeadType] = @type, [LaneDigest] = @lane, [Blocked] = IIF(@state = 3, 1, 0),
-            [NextAttemptAtUtc] = IIF(@state = 3, NULL, @due)
+            [NextAttemptAtUtc] = IIF(@state = 3, NULL, @headDue)
           FROM {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE k.[KeyDigest] = @key;
-          IF @jobId IS NULL SET @outcome = N'too-late';
+          IF @onlyJob IS NULL SET @hasLeft = 1;
         END;
         SET @key = (SELECT MIN(w.[KeyDigest]) FROM @keys AS w WHERE w.[KeyDigest] > @key);
       END;
 
-      -- Its job has been claimed or has ended, unless another transaction has replaced it while we waited for the key.
-      IF @jobId IS NOT NULL AND @outcome = N'unknown'
-        SELECT @outcome = N'too-late' FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @jobId;
+      -- A single job that is left has been claimed or has ended. Another transaction may have replaced it while we waited.
+      IF @onlyJob IS NOT NULL AND @hasRemoved = 0
+        SELECT @hasLeft = 1 FROM {{inbox}} AS i WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE i.[Id] = @onlyJob;
     END TRY
     BEGIN CATCH
       IF XACT_STATE() = 1 ROLLBACK TRANSACTION relaybox_inbox_cancel;
       THROW;
     END CATCH;
   END;
-  SELECT @outcome AS [outcome];
+
+  -- 6. ANSWER. It is too late if anything that was named is left.
+  SELECT CASE WHEN @hasLeft = 1 THEN N'too-late' WHEN @hasRemoved = 1 THEN N'cancelled' ELSE N'unknown' END AS [outcome];
 END;
