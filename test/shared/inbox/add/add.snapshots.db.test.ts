@@ -19,7 +19,13 @@ const LEVELS = onPostgres ? ['REPEATABLE READ', 'SERIALIZABLE'] : ['SNAPSHOT', '
 const key = { messageType: 'renew', jobKey: 'k' };
 const job = (payload: string, more = {}) => ({ ...key, payload, ...more });
 const schedule = (payload: string, more = {}) => job(payload, { repeat: true, ...more });
-const ordered = (id: string, more = {}) => ({ id, messageType: 'paid', partitionKey: 'k', payload: id, ...more });
+const ordered = (id: string, more = {}) => ({
+  id,
+  messageType: 'paid',
+  partitionKey: 'k',
+  payload: id,
+  ...more,
+});
 
 async function committed(work) {
   const { tx, commit, rollback } = await db.begin();
@@ -39,19 +45,19 @@ const fail = (message, retryInSeconds?: number, onFailedKey = 'skip') =>
 /** The key's message as the snapshot shows it. `type` is that of its row. */
 const subjects = {
   'a waiting job': { type: 'renew', message: job('old'), name: key },
-  'a running job': { type: 'renew', message: job('old'), name: key, then: 'is claimed' },
+  'a running job': { type: 'renew', message: job('old'), name: key, fate: 'is claimed' },
   'a schedule': { type: 'relaybox.schedule:renew', message: schedule('old'), name: key },
   'a running message': {
     type: 'placed',
     message: ordered('old', { messageType: 'placed' }),
     name: { id: 'old' },
-    then: 'is claimed',
+    fate: 'is claimed',
   },
   'a message that waits for a day': {
     type: 'placed',
     message: ordered('old', { messageType: 'placed' }),
     name: { id: 'old' },
-    then: 'fails',
+    fate: 'fails',
   },
 };
 
@@ -65,12 +71,14 @@ const ends = {
   async processed(subject, claimed) {
     const message = await claimNow(subject, claimed);
     const transaction = await beginAttempt(db.inbox);
-    if (subject.message.repeat) await db.inbox.moveSchedules(transaction, [{ claimed: message }]);
+    if (subject.message.repeat)
+      await db.inbox.moveSchedules(transaction, [{ claimed: message, kind: 'dropped' }]);
     else await db.inbox.markProcessed(transaction, message);
     await transaction.commit();
   },
   failed: async (subject, claimed) => fail(await claimNow(subject, claimed)),
-  'failed, and blocks its key': async (subject, claimed) => fail(await claimNow(subject, claimed), undefined, 'block'),
+  'failed, and blocks its key': async (subject, claimed) =>
+    fail(await claimNow(subject, claimed), undefined, 'block'),
   async discarded(_, claimed) {
     if (claimed) await fail(claimed, DAY);
     const ids = (await db.rows('inbox')).map(({ id }) => id);
@@ -120,9 +128,9 @@ const table: [keyof typeof subjects, keyof typeof ends, string][] = [
 async function arrange(subject) {
   await db.clear();
   await committed((tx) => inbox.add(tx, subject.message));
-  if (!subject.then) return undefined;
+  if (!subject.fate) return undefined;
   const [claimed] = await claim(subject.type);
-  return subject.then === 'fails' ? void (await fail(claimed, DAY)) : claimed;
+  return subject.fate === 'fails' ? void (await fail(claimed, DAY)) : claimed;
 }
 
 async function takeSnapshot(tx, level: string): Promise<void> {
@@ -173,7 +181,10 @@ describe.each(table)('after %s is %s', (name, endName, throwing) => {
         return committed(call);
       });
       const throws = onPostgres && throwing.split(' ').includes(callName);
-      expect({ code, answer, ...(await outcome()) }, level).toEqual({ ...expected, code: throws ? '40001' : undefined });
+      expect({ code, answer, ...(await outcome()) }, level).toEqual({
+        ...expected,
+        code: throws ? '40001' : undefined,
+      });
     }
   });
 });
