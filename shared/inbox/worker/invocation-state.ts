@@ -4,7 +4,7 @@ import { defaults } from '../../core/defaults.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
 import { Slots } from '../attempt/slots.ts';
 import type { Checkpoint } from './options.ts';
-import { MAX_WAITING_PER_SLOT } from './schedule/claim-size.ts';
+import { MAX_WAITING_PER_SLOT } from './pacing/claim-size.ts';
 import { InvocationIsolation } from './suspects/isolation.ts';
 import { Tally } from './tally.ts';
 

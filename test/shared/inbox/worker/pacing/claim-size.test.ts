@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { claimSize, claimsAheadBy } from '../../../../../shared/inbox/worker/schedule/claim-size.ts';
+import { claimSize, claimsAheadBy } from '../../../../../shared/inbox/worker/pacing/claim-size.ts';
 
 const quickJobs = (waiting: number) => ({
   slots: { size: 4, free: 0, waiting },
