@@ -37,7 +37,7 @@ export interface Effort {
 }
 
 export const names = sqlServerNames();
-const limits = { idleMs: 600_000, lockMs: 60_000, statementMs: 60_000 };
+export const limits = { idleMs: 600_000, lockMs: 60_000, statementMs: 60_000 };
 
 /** A check's own database, the real stores on it, and a notebook. */
 export class Lab {
@@ -67,6 +67,12 @@ export class Lab {
 
   async rows(text: string, values: unknown[] = []): Promise<Record<string, unknown>[]> {
     return (await this.database.query(text, values)).rows;
+  }
+
+  /** How many deadlocks the whole server has had. */
+  async deadlocks(): Promise<number> {
+    const counter = `SELECT cntr_value AS [n] FROM sys.dm_os_performance_counters WHERE counter_name = N'Number of Deadlocks/sec' AND instance_name = N'_Total'`;
+    return Number((await this.rows(counter))[0]?.['n']);
   }
 
   /** Begins a transaction that stays open until the check ends. */

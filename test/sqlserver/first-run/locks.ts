@@ -12,15 +12,13 @@ export const keyOrder: Check = {
   otherwise:
     'Read xml_deadlock_report in the system_health session. Both sides must go through `lockKeys` before they touch a keyed row.',
   async run(lab) {
-    const counter = `SELECT cntr_value AS [n] FROM sys.dm_os_performance_counters WHERE counter_name = N'Number of Deadlocks/sec' AND instance_name = N'_Total'`;
-    const deadlocks = async () => Number((await lab.rows(counter))[0]?.['n']);
-    const before = await deadlocks();
+    const before = await lab.deadlocks();
     const handled = await lab.load(async (worker) => {
       const rows = [...'abcdefgh'].map((partitionKey) => inboxRow({ partitionKey }));
       await lab.inbox.ingest(worker % 2 === 0 ? rows : rows.reverse());
       return (await handle(lab.inbox)).length;
     });
-    return lab.note('Deadlocks', (await deadlocks()) - before) === 0 && handled > 0;
+    return lab.note('Deadlocks', (await lab.deadlocks()) - before) === 0 && handled > 0;
   },
 };
 

@@ -11,6 +11,7 @@ import * as errors from './errors.ts';
 import { type Check, type Effort, Lab, names } from './lab.ts';
 import * as locks from './locks.ts';
 import * as plans from './plans.ts';
+import { racingSchedules } from './schedules.ts';
 import { exactTraffic } from './traffic.ts';
 
 /** The .NET package's tables keep their indexes, which gives the optimizer more to choose from. */
@@ -56,6 +57,7 @@ export const checks: readonly Check[] = [
   onLegacyTables(plans.history),
   exactTraffic,
   errors.trigger,
+  racingSchedules,
 ];
 
 export interface FirstRun extends Effort {
