@@ -36,6 +36,7 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
       const skipped = await backlog.addSkipped(4, 20);
       const stuck = await backlog.addStuck(5, 8);
       const ledger: { id: string; action: Action; by: string }[] = [];
+      const refusals = new Set<string>();
 
       async function run(by: string, action: Action, asksFirst: boolean, limit: number, pages: number) {
         const request = { ...actions[action], by, reason: action };
@@ -45,6 +46,7 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
         async function send(sent: Request) {
           const answer = await ask(sent);
           if (sent.dryRun) return answer;
+          for (const { reason } of answer.refused) refusals.add(reason);
           await backlog.work();
           if (++changes === pages) stop.abort();
           return answer;
@@ -64,6 +66,7 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
         ledger.push(...changed.map(({ id }) => ({ id, action, by })));
       }
 
+      const finish = (by: string) => run(by, by === 'ada' ? 'requeue' : 'discard pending', seed % 2 === 0, 9, Infinity);
       // The plans are drawn first, so that they don't depend on who is faster.
       const upTo = (most: number) => 1 + Math.floor(random() * most);
       const operators = ['ada', 'bob'].map((by) => {
@@ -72,10 +75,12 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
         const plan = order.map((action) => [action, random() < 0.5, 3 + upTo(8), upTo(3)] as const);
         return async () => {
           for (const step of plan) await run(by, ...step);
-          await run(by, by === 'ada' ? 'requeue' : 'discard pending', seed % 2 === 0, 9, Infinity);
+          await finish(by);
         };
       });
       await Promise.all(operators.map((operator) => operator()));
+      // On a slow machine, one can outwait the other's lock. Each then tries again, as that refusal advises.
+      if ([...refusals].some((reason) => /locked|busy/.test(reason))) for (const by of ['ada', 'bob']) await finish(by);
       await backlog.work();
 
       const reported = (...of: Action[]) => idsOf(ledger.filter(({ action }) => of.includes(action)));
@@ -88,7 +93,7 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
       expect(reported('requeue', 'discard failed'), 'each Failed message gets one of the two').toEqual(
         idsOf(skipped),
       );
-      expect(idsOf(discarded)).toEqual(expect.arrayContaining(idsOf(stuck)));
+      expect(idsOf(discarded), `refused: ${[...refusals].join(' | ')}`).toEqual(expect.arrayContaining(idsOf(stuck)));
       expect(idsOf(backlog.ran)).toEqual(reported('requeue').filter((id) => !idsOf(discarded).includes(id)));
       expect(backlog.outOfTurn()).toEqual([]);
     },
