@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
@@ -17,21 +17,67 @@ export interface CliRun {
   json(): unknown;
 }
 
-/** Runs the command line as a process of its own, without a terminal. */
-export async function cli(
-  args: readonly string[],
-  env: Readonly<Record<string, string>> = {},
-): Promise<CliRun> {
-  const { child, ended } = startNode([cliMain(), ...args], env);
-  child.stdin.end();
-  return await ended;
+type Variables = Readonly<Record<string, string>>;
+
+const HOST = fileURLToPath(new URL('cli-host.ts', import.meta.url));
+const KEPT = Symbol.for('tests.cli');
+const END = /\0(\d+)\0$/;
+
+/** The process that ran the last command. It is global, so that the next file in this worker ends it. */
+globalThis[KEPT] ??= {};
+const kept: { idle?: { child: ChildProcess; setting: string } } = globalThis[KEPT];
+function keep(next?: typeof kept.idle): void {
+  if (kept.idle?.child.connected) kept.idle.child.disconnect();
+  kept.idle = next;
+}
+keep();
+
+const variables = (env: Variables) => ({
+  PATH: process.env['PATH'],
+  NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
+  ...env,
+});
+
+const runOf = (code: number | null, stdout: string, stderr: string): CliRun => ({
+  code,
+  stdout,
+  stderr,
+  json: () => JSON.parse(stdout),
+});
+
+/**
+ * Runs the command line in another process, without a terminal. Starting Node takes most of a command's time, so a file's
+ * commands share a process while their variables stay the same. `startNode` gives a command its own.
+ */
+export async function cli(args: readonly string[], env: Variables = {}): Promise<CliRun> {
+  const setting = JSON.stringify([env, process.cwd()]);
+  const child =
+    kept.idle?.setting === setting && kept.idle.child.connected
+      ? kept.idle.child
+      : spawn(process.execPath, [HOST, cliMain()], {
+          env: variables(env),
+          stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+        });
+  if (kept.idle?.child === child) kept.idle = undefined;
+
+  const { promise, resolve, reject } = Promise.withResolvers<number | null>();
+  const output = { stdout: '', stderr: '' };
+  for (const stream of ['stdout', 'stderr'] as const)
+    child[stream].setEncoding('utf8').on('data', (text) => {
+      output[stream] += text;
+      if (END.test(output.stdout) && END.test(output.stderr)) resolve(Number(END.exec(output.stdout)[1]));
+    });
+  child.once('error', reject).once('close', resolve).send(args);
+  const code = await promise;
+
+  for (const stream of [child.stdout, child.stderr]) stream.removeAllListeners('data');
+  keep({ child: child.off('error', reject).off('close', resolve), setting });
+  return runOf(code, output.stdout.replace(END, ''), output.stderr.replace(END, ''));
 }
 
 /** Starts Node with only these variables, and collects what it prints. */
-export function startNode(args: readonly string[], env: Readonly<Record<string, string>>) {
-  const child = spawn(process.execPath, args, {
-    env: { PATH: process.env['PATH'], NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'], ...env },
-  });
+export function startNode(args: readonly string[], env: Variables) {
+  const child = spawn(process.execPath, args, { env: variables(env) });
   const output = { stdout: '', stderr: '' };
   for (const stream of ['stdout', 'stderr'] as const)
     child[stream].on('data', (chunk) => {
@@ -41,7 +87,7 @@ export function startNode(args: readonly string[], env: Readonly<Record<string, 
   child.stdin.on('error', () => {});
   const ended = new Promise<CliRun>((resolve, reject) => {
     child.once('error', reject);
-    child.once('close', (code) => resolve({ code, ...output, json: () => JSON.parse(output.stdout) }));
+    child.once('close', (code) => resolve(runOf(code, output.stdout, output.stderr)));
   });
   return { child, ended, output };
 }
