@@ -24,6 +24,12 @@ export default async function setup(project: TestProject): Promise<() => Promise
     for (const name of Object.keys(process.env)) if (/^PG[A-Z]/.test(name)) delete process.env[name];
   const server = given ? { url: given, stop: async () => undefined } : await startTestServer();
   try {
+    // Each of a run's many connections would otherwise hash the password 4,096 times. PostgreSQL 14 ignores this.
+    if (!given)
+      await asAdmin(server.url, (admin) =>
+        admin.query(`SELECT set_config(name, '1', false) FROM pg_settings WHERE name = 'scram_iterations';
+          ALTER ROLE postgres PASSWORD '${new URL(server.url).password}'`),
+      );
     const livedIn = await createDatabaseOn(server.url);
     await asAdmin(livedIn.url, (admin) => admin.query(neighbours));
     const template = await createDatabaseOn(server.url, {}, livedIn.name);
