@@ -221,3 +221,30 @@ test('a message over the hop limit starts as Failed', async () => {
   ]);
   expect(one.stored.map((row) => row.messageType)).toEqual(['order.placed', 'order.placed', 'order.placed']);
 });
+
+test('ingest sizes its statements by messages, and accepts a listed type despite a space', async () => {
+  const statements: number[] = [];
+  const store = {
+    findRows: async () => [],
+    async ingest(rows: readonly NewInboxRow[]) {
+      statements.push(rows.length);
+      return rows.map(() => ({ added: true, differs: false }));
+    },
+  };
+  await ingest(
+    ['1', '2000', '600', '400', '1'].map((body, at) => ({ messageId: `${at}`, body })),
+    {
+      store,
+      consumer: '',
+      source: 's',
+      messageTypes: ['a', ' b'],
+      mapping: ({ messageId, body }) =>
+        Array.from({ length: Number(body) }, (_, at) => ({
+          id: `${messageId}.${at}`,
+          messageType: 'b',
+          payload: 1,
+        })),
+    },
+  );
+  expect(statements).toEqual([1, 2000, 1000, 1]);
+});

@@ -3,8 +3,6 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { outlineOf } from '../../shared/engines/postgres/driver/tx/outline.ts';
-import { settingChanges } from '../../shared/engines/postgres/driver/tx/setting-changes.ts';
 import { tokens } from '../../shared/engines/postgres/tokens.ts';
 import { readSql } from '../support/read-sql.ts';
 import { callsOf, growthOf } from '../support/work.ts';
@@ -112,9 +110,4 @@ describe.each(Object.entries(readSql))('on %s', (engine, read) => {
       { seed: 1, numRuns: 150 },
     );
   });
-});
-
-test("a computed setting's own prefix is found behind any number of values that look like one", () => {
-  const text = `INSERT INTO notes VALUES ${times(50, (n) => `('Thanks${n}.')`)}; ${COMPUTED}`;
-  expect(settingChanges(outlineOf(text), ['tenant'])?.names).toContain('app.tenant');
 });

@@ -1,8 +1,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { ingest } from '../../../shared/inbox/sqs/ingest.ts';
-import type { NewInboxRow } from '../../../shared/inbox/store/store.ts';
 
 test.each(['x', '€'])(
   'input with %s past each limit is refused in a 256 MB heap, and costs only itself',
@@ -35,30 +33,3 @@ test.each(['x', '€'])(
     });
   },
 );
-
-test('ingest sizes its statements by messages, and accepts a listed type despite a space', async () => {
-  const statements: number[] = [];
-  const store = {
-    findRows: async () => [],
-    async ingest(rows: readonly NewInboxRow[]) {
-      statements.push(rows.length);
-      return rows.map(() => ({ added: true, differs: false }));
-    },
-  };
-  await ingest(
-    ['1', '2000', '600', '400', '1'].map((body, at) => ({ messageId: `${at}`, body })),
-    {
-      store,
-      consumer: '',
-      source: 's',
-      messageTypes: ['a', ' b'],
-      mapping: ({ messageId, body }) =>
-        Array.from({ length: Number(body) }, (_, at) => ({
-          id: `${messageId}.${at}`,
-          messageType: 'b',
-          payload: 1,
-        })),
-    },
-  );
-  expect(statements).toEqual([1, 2000, 1000, 1]);
-});
