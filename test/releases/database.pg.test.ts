@@ -5,6 +5,7 @@ import { connect } from '../../shared/engines/postgres/driver/connections.ts';
 import { checkSchema, migrate, migrationSql, needs, postgresNames } from '../../shared/engines/postgres/index.ts';
 import { schemaVersion } from '../../shared/engines/postgres/schema/migration-files.ts';
 import { urlAs } from '../support/database.ts';
+import { oldestAndLast } from '../support/depth.ts';
 import { runScript } from '../support/script.ts';
 import { type Release, recorded, releases } from './releases.ts';
 import { expectBlocksHold, expectKeysResume, maintain } from './support/checks.ts';
@@ -24,7 +25,7 @@ async function restored(release: Release) {
   return { pool, url, states: new States(pool, 'recorded') };
 }
 
-describe.each(releases)('the database of $version', (release) => {
+describe.each(oldestAndLast(releases))('the database of $version', (release) => {
   test.each(['migrate', 'the printed script'])('opens whole after %s, and no table is rewritten', async (way) => {
     const { pool, states } = await restored(release);
     const files = async () =>

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { postgresAdmin } from '../../shared/engines/postgres/admin.ts';
 import { migrateFor } from '../../shared/lambda/functions/migrate.ts';
 import { cli } from '../support/cli.ts';
+import { oldestAndLast } from '../support/depth.ts';
 import { releases } from './releases.ts';
 import { useDatabase } from './support/checks.ts';
 import { restore } from './support/dump.ts';
@@ -36,7 +37,7 @@ describe('the tables of 0.1.0', () => {
   });
 });
 
-test.each(later)('a deployment migrates the tables of $version, with no word of 0.1.0', async (release) => {
+test.each(oldestAndLast(later))('a deployment migrates the tables of $version, with no word of 0.1.0', async (release) => {
   const { pool } = await useDatabase();
   await restore(pool, release);
   expect(JSON.stringify(await deploy())).not.toContain('0.1.0');

@@ -1,11 +1,12 @@
 import { describe, expect, test } from 'vitest';
+import { oldestAndLast } from '../support/depth.ts';
 import { stage } from '../support/stage.ts';
 import { recorded, releasesWith } from './releases.ts';
 import { FOLDERS, ran, TABLES } from './support/folders.ts';
 
 const FILE = 'postgres/folders.json';
 
-describe.each(releasesWith(FILE))('the record of $version', (release) => {
+describe.each(oldestAndLast(releasesWith(FILE)))('the record of $version', (release) => {
   const { table, rows } = JSON.parse(recorded(release, FILE));
 
   test.each(Object.keys(rows))('of %s stays, and only what is left runs', async (name) => {

@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, inject, onTestFinished, test, 
 import { migrate, postgresNames } from '../../shared/engines/postgres/index.ts';
 import { testRelaybox } from '../../shared/testing/index.ts';
 import { cli } from '../support/cli.ts';
+import { oldestAndLast } from '../support/depth.ts';
 import { recountTraffic } from '../support/recount-traffic.ts';
 import { type Release, recorded, releasesWith } from './releases.ts';
 import { restoreRows, restoreSchema } from './support/dump.ts';
@@ -47,7 +48,7 @@ test('the last releases have keyed jobs and schedules in their records', () => {
   expect(withSchedules.map(({ version }) => version)).toEqual(expect.arrayContaining(['0.19.0', '0.20.0']));
 });
 
-describe.each(withJobs)('the keyed jobs of $version', (release) => {
+describe.each(oldestAndLast(withJobs))('the keyed jobs of $version', (release) => {
   /** The state of the key's newest job, what runs at once, and what has run after an hour. */
   const expected = {
     'job due': ['waiting', ['1'], ['1']],

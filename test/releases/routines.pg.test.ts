@@ -5,6 +5,7 @@ import { codeOf } from '../../shared/engines/common/migration/routine-files.ts';
 import { allRoutines } from '../../shared/engines/common/routines.ts';
 import { migrate, migrationSql, postgresNames } from '../../shared/engines/postgres/index.ts';
 import { asAdmin } from '../support/database.ts';
+import { oldestAndLast } from '../support/depth.ts';
 import { runScript } from '../support/script.ts';
 import { type Release, releases } from './releases.ts';
 import { useDatabase } from './support/checks.ts';
@@ -61,7 +62,7 @@ const upgrades = {
 };
 
 describe.each(Object.entries(upgrades))('after %s', (_, upgrade) => {
-  test.each(releases)('the routines, owners and grants of $version equal those of a new database', async (release) => {
+  test.each(oldestAndLast(releases))('the routines, owners and grants of $version equal those of a new database', async (release) => {
     const expected = await routinesOfNewDatabase(handOver);
     const pool = await emptyDatabase();
     await restoreSchema(pool, release);

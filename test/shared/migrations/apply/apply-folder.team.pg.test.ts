@@ -1,6 +1,7 @@
 /** A team's generated history: branches, merges, reverts and failed files, on three stages that deploy at different times. */
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { isDeep, oneOrAll } from '../../../support/depth.ts';
 import { stage } from '../../../support/stage.ts';
 
 type Stage = Awaited<ReturnType<typeof stage>>;
@@ -140,7 +141,8 @@ async function play(seed: number): Promise<Set<string>> {
 
 test('no file runs twice, a deployment that succeeds has run every file, and all stages end like a new one', async () => {
   const seen = [];
-  for (const seed of [1, 2, 3, 4]) seen.push(...(await play(seed)));
+  for (const seed of oneOrAll([1, 2, 3, 4])) seen.push(...(await play(seed)));
+  if (!isDeep) return;
   expect(new Set(seen)).toEqual(
     new Set(['late', 'reverted', 'removed', 'failed', 'half run', 'repaired', 'redefined']),
   );

@@ -6,6 +6,7 @@ import { pagesOf } from '../../../../shared/operations/requests/pages.ts';
 import type { RequestFor } from '../../../../shared/operations/requests/requests.ts';
 import { inOneChange, Selection } from '../../../../shared/operations/requests/selection.ts';
 import type { Changed } from '../../../../shared/operations/responses/index.ts';
+import { oneOrAll } from '../../../support/depth.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { failedColumns, operatingOn } from '../../../support/engine/operations.ts';
 import { daysAgo, secondsFromNow } from '../../../support/engine/values.ts';
@@ -25,12 +26,16 @@ const actions = {
 } as const;
 type Action = keyof typeof actions;
 
+/** Each of the cases with each seed. */
+const withSeeds = (...cases: object[]) =>
+  oneOrAll([1, 2, 3, 4]).flatMap((seed) => cases.map((one) => ({ ...one, seed })));
+
 const idsOf = (messages: readonly { readonly id: unknown }[]) => messages.map(({ id }) => String(id)).sort();
 
 describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
-  it.each([1, 2, 3, 4])(
-    'reports are true, nothing discarded runs, and keys keep their order: seed %i',
-    async (seed) => {
+  it.each(withSeeds({ endsByAsking: false }, { endsByAsking: true }))(
+    'reports are true, nothing discarded runs, and keys keep their order: %j',
+    async ({ seed, endsByAsking }) => {
       const random = seeded(seed);
       const backlog = keyedBacklog(db, box, random);
       const skipped = await backlog.addSkipped(4, 20);
@@ -66,7 +71,8 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
         ledger.push(...changed.map(({ id }) => ({ id, action, by })));
       }
 
-      const finish = (by: string) => run(by, by === 'ada' ? 'requeue' : 'discard pending', seed % 2 === 0, 9, Infinity);
+      const finish = (by: string) =>
+        run(by, by === 'ada' ? 'requeue' : 'discard pending', endsByAsking, 9, Infinity);
       // The plans are drawn first, so that they don't depend on who is faster.
       const upTo = (most: number) => 1 + Math.floor(random() * most);
       const operators = ['ada', 'bob'].map((by) => {
@@ -80,7 +86,8 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
       });
       await Promise.all(operators.map((operator) => operator()));
       // On a slow machine, one can outwait the other's lock. Each then tries again, as that refusal advises.
-      if ([...refusals].some((reason) => /locked|busy/.test(reason))) for (const by of ['ada', 'bob']) await finish(by);
+      if ([...refusals].some((reason) => /locked|bucket/.test(reason)))
+        for (const by of ['ada', 'bob']) await finish(by);
       await backlog.work();
 
       const reported = (...of: Action[]) => idsOf(ledger.filter(({ action }) => of.includes(action)));
@@ -93,7 +100,9 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
       expect(reported('requeue', 'discard failed'), 'each Failed message gets one of the two').toEqual(
         idsOf(skipped),
       );
-      expect(idsOf(discarded), `refused: ${[...refusals].join(' | ')}`).toEqual(expect.arrayContaining(idsOf(stuck)));
+      expect(idsOf(discarded), `refused: ${[...refusals].join(' | ')}`).toEqual(
+        expect.arrayContaining(idsOf(stuck)),
+      );
       expect(idsOf(backlog.ran)).toEqual(reported('requeue').filter((id) => !idsOf(discarded).includes(id)));
       expect(backlog.outOfTurn()).toEqual([]);
     },
@@ -103,14 +112,12 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
   const watch = { signal: new AbortController().signal, onPage() {} };
 
   describe.each(['a script', 'a person', 'a list of ids'] as const)('a discard by %s', (who) => {
-    it.each([1, 2, 3, 4])('leaves no hole after any page, while heads run: seed %i', async (seed) => {
+    const cases = withSeeds(...[1, 2, 3, 4].map((running) => ({ running })));
+    it.each(cases)('leaves no hole after any page, while heads run: %j', async ({ seed, running }) => {
       const random = seeded(seed);
       const upTo = (most: number) => 1 + Math.floor(random() * most);
       const backlog = keyedBacklog(db, box, random);
-      const entries = [
-        ...(await backlog.addRunning(3, 9, 1 + (seed % 4))),
-        ...(await backlog.addStuck(3, 9)),
-      ];
+      const entries = [...(await backlog.addRunning(3, 9, running)), ...(await backlog.addStuck(3, 9))];
       const action = { command: 'discard', ...signed } as const;
       // Pages this small end inside keys, and among the messages that one worker holds.
       const part = { all: true, ...backlog.lane, state: 'pending', limit: 1 + upTo(4) };
@@ -148,40 +155,49 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
     });
   });
 
-  it.each([1, 2, 3, 4])('no change takes a message that has failed again unseen: seed %i', async (seed) => {
-    const random = seeded(seed);
-    const backlog = keyedBacklog(db, box, random);
-    const entries = await backlog.addSkipped(4, 8);
-    const untouched = new Set(entries.map(({ id }) => id));
-    const repaired = new Set<string>();
-    /** A colleague requeues some messages, and most of those fail again. */
-    async function repairSome(): Promise<void> {
-      for (const id of [...untouched].filter(() => random() < 0.08)) {
-        expect((await ask({ command: 'requeue', ids: [id] })).changed).toHaveLength(1);
-        const failure = failedColumns({ last_error: 'another reason', processed_at_utc: secondsFromNow(1) });
-        if (random() < 0.7) await db.update(box, failure, { id });
-        untouched.delete(id);
-        repaired.add(id);
+  const changes = ['discard', 'requeue'].flatMap((command) =>
+    [false, true].map((byIds) => ({ command, byIds })),
+  );
+  it.each(withSeeds(...changes))(
+    'no change takes a message that has failed again unseen: %j',
+    async ({ seed, command, byIds }) => {
+      const random = seeded(seed);
+      const backlog = keyedBacklog(db, box, random);
+      const entries = await backlog.addSkipped(4, 8);
+      const untouched = new Set(entries.map(({ id }) => id));
+      const repaired = new Set<string>();
+      /** A colleague requeues some messages, and most of those fail again. */
+      async function repairSome(): Promise<void> {
+        for (const id of [...untouched].filter(() => random() < 0.08)) {
+          expect((await ask({ command: 'requeue', ids: [id] })).changed).toHaveLength(1);
+          const failure = failedColumns({
+            last_error: 'another reason',
+            processed_at_utc: secondsFromNow(1),
+          });
+          if (random() < 0.7) await db.update(box, failure, { id });
+          untouched.delete(id);
+          repaired.add(id);
+        }
       }
-    }
-    async function send(request: Request) {
-      if (!request.dryRun) await repairSome();
-      const answer = await ask(request);
-      if (!request.dryRun) for (const { id } of answer.changed) untouched.delete(id);
-      return answer;
-    }
-    const action = { command: seed % 2 ? 'discard' : 'requeue', ...signed } as const;
-    const parts = seed > 2 ? [{ ids: [...untouched] }] : [{ all: true, ...backlog.lane, limit: 5 }];
-    const selection = await Selection.count(send, { action, parts }, watch);
-    await repairSome();
-    await selection.change({}, watch);
+      async function send(request: Request) {
+        if (!request.dryRun) await repairSome();
+        const answer = await ask(request);
+        if (!request.dryRun) for (const { id } of answer.changed) untouched.delete(id);
+        return answer;
+      }
+      const action = { command, ...signed } as const;
+      const parts = byIds ? [{ ids: [...untouched] }] : [{ all: true, ...backlog.lane, limit: 5 }];
+      const selection = await Selection.count(send, { action, parts }, watch);
+      await repairSome();
+      await selection.change({}, watch);
 
-    expect(repaired.size).toBeGreaterThan(0);
-    expect(idsOf(selection.refused)).toEqual([...repaired].sort());
-    expect(idsOf(selection.changed)).toEqual(idsOf(entries).filter((id) => !repaired.has(id)));
-    const discarded = await db.rows(box, { state: State.Discarded });
-    expect(idsOf(discarded)).toEqual(action.command === 'discard' ? idsOf(selection.changed) : []);
-  });
+      expect(repaired.size).toBeGreaterThan(0);
+      expect(idsOf(selection.refused)).toEqual([...repaired].sort());
+      expect(idsOf(selection.changed)).toEqual(idsOf(entries).filter((id) => !repaired.has(id)));
+      const discarded = await db.rows(box, { state: State.Discarded });
+      expect(idsOf(discarded)).toEqual(action.command === 'discard' ? idsOf(selection.changed) : []);
+    },
+  );
 
   /** What workers and producers leave in a row. None of them touches the headers. */
   const unfinished = { state: State.Pending, processed_at_utc: null, next_attempt_at_utc: null };
@@ -206,9 +222,11 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
   ] as const;
 
   describe.each(Object.keys(columnsOf) as (keyof typeof columnsOf)[])('of messages shown as %s', (state) => {
-    it.each([1, 2, 3, 4])(
-      'a confirmed discard loses no repair, and takes the rest: seed %i',
-      async (seed) => {
+    // Only the console has shown the messages before it counts them.
+    const ways = [false, true].flatMap((inConsole) => [false, true].map((byIds) => ({ inConsole, byIds })));
+    it.each(withSeeds(...ways))(
+      'a confirmed discard loses no repair, and takes the rest: %j',
+      async ({ seed, inConsole, byIds }) => {
         const random = seeded(seed);
         const lane = box === 'outbox' ? { destination: 'orders' } : { messageType: 'order.placed' };
         const rows = Array.from({ length: 12 }, (_, at) => ({
@@ -237,9 +255,7 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
           repaired.push(id);
         }
 
-        // Only the console has shown the messages before it counts them.
-        const inConsole = seed > 2;
-        const parts = seed % 2 ? [{ ids: idsOf(shown) }] : [{ all: true, ...lane, state, limit: 5 }];
+        const parts = byIds ? [{ ids: idsOf(shown) }] : [{ all: true, ...lane, state, limit: 5 }];
         const choice = {
           action: { command: 'discard', ...signed } as const,
           parts,

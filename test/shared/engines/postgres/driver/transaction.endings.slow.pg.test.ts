@@ -12,13 +12,14 @@ import {
 } from '../../../../../shared/lambda/postgres/index.ts';
 import { lambdaContext, sqsEvent } from '../../../../../shared/testing/events.ts';
 import { hang, stopClock } from '../../../../support/clock.ts';
+import { isDeep } from '../../../../support/depth.ts';
 import { postgres } from '../../../../support/engine/postgres.ts';
 import { order, settingsAt } from '../../../../support/engine/tour.ts';
 import { inboxRow } from '../../../../support/inbox-rows.ts';
 import { OLD_STRINGS, unseen } from '../../../../support/unseen-ending.ts';
 import { until } from '../../../../support/until.ts';
 
-const numRuns = Number(process.env['RELAYBOX_TEST_PROGRAMS'] ?? 60);
+const numRuns = Number(process.env['RELAYBOX_TEST_PROGRAMS'] ?? (isDeep ? 60 : 10));
 const db = await postgres.createDatabase();
 const settings = settingsAt(db.url);
 beforeEach(() => db.clear());
