@@ -2,7 +2,7 @@
  * The gate runs each kind of case once. `--mode deep` runs the files that import this one again, with every pair, seed
  * and release.
  */
-export const isDeep = Boolean(process.env['RELAYBOX_TEST_DEEP']);
+export const isDeep = process.env['RELAYBOX_TEST_DEEP'] === '1';
 
 /** The first of these cases, or all in a deep run. A seed must choose no branch of a test, or the gate would miss it. */
 export function oneOrAll<Case>(all: readonly Case[]): readonly Case[] {
