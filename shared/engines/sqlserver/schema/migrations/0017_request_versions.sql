@@ -1,10 +1,10 @@
--- The inbox's routines serve the requests of 0.20.0 and later. The add comes last, because it no longer passes what the
--- previous save needs.
+-- The inbox's routines serve the requests of 0.20.0 and later. The add comes first, so that it refuses a worker of 0.19.0
+-- before the save stops serving one.
+
+-- step: relaybox_inbox_add, routine b70aa3d6
 
 -- step: relaybox_schedule_save, routine 013d9b7e
 
 -- step: relaybox_inbox_cancel, routine 675a6d5c
 
 -- step: relaybox_inbox_get, routine 4a6a3765
-
--- step: relaybox_inbox_add, routine b70aa3d6

@@ -3,7 +3,7 @@
 --
 -- It sets @outcome to `added` if it has changed the key's schedule in place, and to `skipped` if it has left it alone. @id
 -- is then that schedule's id, if it has one. Otherwise @outcome is null, and the caller stores a new row with @headers.
--- @inReplay and @takesIds are unused. The previous `relaybox_inbox_add` passes them until its own step has run.
+-- @inReplay and @takesIds are unused. The add passes them, because it calls the previous text until this one's step has run.
 CREATE OR ALTER PROCEDURE {{schema}}.[relaybox_schedule_save] @key BINARY(32), @sequence BIGINT, @payload NVARCHAR(MAX),
   @correlationId NVARCHAR(200), @job NVARCHAR(20), @inReplay BIT, @takesIds BIT, @headers NVARCHAR(MAX) OUTPUT,
   @outcome NVARCHAR(20) OUTPUT, @id UNIQUEIDENTIFIER OUTPUT
