@@ -2,6 +2,8 @@
 import pg from 'pg';
 import { afterAll, beforeEach, expect, inject, onTestFinished, test } from 'vitest';
 import * as z from 'zod';
+import { connect as connectTo } from '../../../../shared/engines/postgres/driver/connections.ts';
+import { postgresInboxStore } from '../../../../shared/engines/postgres/inbox/store.ts';
 import { postgresInbox } from '../../../../shared/engines/postgres/index.ts';
 import { addToInbox } from '../../../../shared/inbox/add/add.ts';
 import { defineMessages, Rejected } from '../../../../shared/index.ts';
@@ -13,6 +15,7 @@ import {
 } from '../../../../shared/lambda/postgres/index.ts';
 import { testRelaybox, testTools } from '../../../../shared/testing/index.ts';
 import { cli } from '../../../support/cli.ts';
+import { claimRequest } from '../../../support/inbox-rows.ts';
 
 const box = await testRelaybox({ url: inject('postgresUrl') });
 beforeEach(() => box.reset());
@@ -82,6 +85,23 @@ test.each([
   await box.query('ANALYZE');
   await box.runUntilIdle({ handlers: [handler] });
   expect([calls, (await box.received())[0].outcome]).toEqual([1, 'failed']);
+});
+
+test('a failure under its key is planned without scans too, because onFailed may reuse that plan', async () => {
+  const database = connectTo({ url: box.url }, { max: 1 });
+  onTestFinished(() => database.end());
+  const store = postgresInboxStore(database);
+  await request(({ inbox }) => inbox.add({ messageType: 'renew', jobKey: 's1', payload: {} }));
+  await box.query('ANALYZE');
+  const [message] = (await store.claim(claimRequest({ messageType: 'renew' }))).messages;
+  await store.markFailed([{ message, reason: 'no', retryInSeconds: 0 }], { onFailedKey: 'block' });
+
+  const kept = "SELECT name FROM pg_prepared_statements WHERE statement ~ 'f[.]final_attempt'";
+  const [{ name }] = (await database.query(kept)).rows;
+  // On another path, the server would plan it again.
+  await database.query('SET plan_cache_mode = force_generic_plan; SET search_path = pg_catalog, pg_temp');
+  const { rows } = await database.query(`EXPLAIN EXECUTE "${name}"(NULL, NULL)`);
+  expect(JSON.stringify(rows)).not.toContain('Seq Scan');
 });
 
 test('a replay corrects its own job, and spares that of a message which arrived with it, but later', async () => {
