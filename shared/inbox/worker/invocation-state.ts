@@ -1,8 +1,8 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type Deadline, type Instant, instant, since } from '../../core/deadline.ts';
 import { defaults } from '../../core/defaults.ts';
 import type { Telemetry } from '../../core/telemetry.ts';
 import { Slots } from '../attempt/slots.ts';
+import { LockLine } from './lock-waits.ts';
 import type { Checkpoint } from './options.ts';
 import { MAX_WAITING_PER_SLOT } from './pacing/claim-size.ts';
 import { InvocationIsolation } from './suspects/isolation.ts';
@@ -26,6 +26,7 @@ export class InvocationState {
   readonly tally: Tally;
   readonly slots: Slots;
   readonly isolation = new InvocationIsolation();
+  readonly lockLine = new LockLine();
   /** Call it with the types of the messages that became due because an earlier message of their key has ended. */
   readonly onNextTypes: (types: readonly string[]) => void;
   /** When each open claim was sent, by its lease. The oldest is first. */
@@ -159,11 +160,11 @@ export class InvocationState {
     if (mayClaim || performance.now() - this.#changedAt > REPORT_EVERY_MS) this.changed();
   }
 
-  /** For a task that has to wait: other tasks and claims can have its slot for this long. */
-  stepAside(ms: number): Promise<void> {
+  /** For a task that has to wait: other tasks and claims can have its slot meanwhile. */
+  stepAside(wait: () => Promise<void>): Promise<void> {
     return this.slots.without(() => {
       this.changed();
-      return sleep(ms);
+      return wait();
     });
   }
 

@@ -35,7 +35,7 @@ export async function moveSchedules(world: World, task: ClaimedInboxMessage[]): 
     { messageType: SCHEDULED, schedule },
     { store: db.inbox, clock, telemetry: silent },
   );
-  const work = lane.workOf(task);
+  const work = lane.workOfClaim()(task);
   await work.prepare();
   const transaction = await db.inbox.begin(LIMITS);
   try {

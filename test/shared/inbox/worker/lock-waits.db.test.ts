@@ -7,7 +7,7 @@ import { scheduleLane } from '../../../../shared/inbox/schedules/lane.ts';
 import { handleDue } from '../../../../shared/inbox/worker/handle-due.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { daysAgo } from '../../../support/engine/values.ts';
-import { claimRequest } from '../../../support/inbox-rows.ts';
+import { claimRequest, inboxRow } from '../../../support/inbox-rows.ts';
 import { LONG_MS } from '../../../support/patience.ts';
 import { until } from '../../../support/until.ts';
 
@@ -22,7 +22,7 @@ const SCHEDULES = 'relaybox.schedule:digest';
 const tenants = Array.from({ length: 12 }, (_, n) => `t${10 + n}`);
 const key = (jobKey: string) => ({ messageType: 'digest', jobKey });
 const saved = (jobKey: string) => ({ ...key(jobKey), payload: {}, repeat: true });
-const times = [-1, 1].map((days) => Date.now() + days * 86_400_000);
+const times = [-1, 1, 3].map((days) => Date.now() + days * 86_400_000);
 const without = (...some: string[]) => tenants.filter((tenant) => !some.includes(tenant));
 
 async function begin() {
@@ -40,7 +40,7 @@ beforeEach(async () => {
 });
 
 /** Starts an invocation with one slot. Each schedule owes one run, and `lock` happens between its claim and its move. */
-function startWorker(lock: () => Promise<unknown>) {
+function startWorker(lock: () => Promise<unknown>, { clock = realClock, batchSize = 200 } = {}) {
   const [ran, stop] = [[] as string[], new AbortController()];
   const schedule = () => ({ next: (after: Date) => new Date(times.find((time) => time > +after)) });
   let [locking, moves] = [undefined, 0];
@@ -59,7 +59,11 @@ function startWorker(lock: () => Promise<unknown>) {
     },
   };
   const lanes = [
-    scheduleLane({ messageType: 'digest', schema, schedule }, { store, clock: realClock, telemetry: silent }),
+    {
+      ...scheduleLane({ messageType: 'digest', schema, schedule }, { store, clock, telemetry: silent }),
+      batchSize,
+    },
+    { messageType: 'mail', handler: () => void ran.push('mail') },
     { messageType: 'digest', handler: ({ jobKey }) => void ran.push(jobKey) },
   ];
   const options = {
@@ -135,9 +139,57 @@ test('an import that holds every schedule costs no error, and only one try at a 
   expect(await schedules()).toEqual({ leased: [] });
 });
 
+/** A job under the key of a tenant's runs. It locks that key, but not the schedule's row. */
+const jobOf = (jobKey: string) => ({ ...key(jobKey), payload: {} });
+const mail = () => inboxRow({ messageType: 'mail' });
+
+test('tasks that each queue for a key leave room for claims, and each goes on when its key is free', async () => {
+  const requests = [await begin(), await begin(), await begin()];
+  const held = ['t13', 't15', 't18'];
+  const lock = () => Promise.all(requests.map(({ tx }, at) => inbox.add(tx, jobOf(held[at]))));
+  const worker = startWorker(lock, { batchSize: 1 });
+  await worker.untilRan(without(...held));
+  const from = worker.moves();
+  await until(worker.moves, (moves) => moves >= from + held.length);
+
+  await db.inbox.ingest([mail()]);
+  await worker.untilRan(['mail', ...without(...held)]);
+  await requests[1].rollback();
+  await worker.untilRan(['mail', ...without('t13', 't18')]);
+});
+
+test('a schedule that queues for its key lets a suspect run alone, and follows later', async () => {
+  const { tx, rollback } = await begin();
+  const worker = startWorker(() => inbox.add(tx, jobOf('t13')));
+  await worker.untilRan(without('t13'));
+  await db.insert('inbox', { message_type: 'mail', lost_leases: 1, retry_count: 1 });
+  await worker.untilRan(['mail', ...without('t13')]);
+
+  await rollback();
+  await worker.ended;
+  await startWorker(async () => {}).ended;
+  expect(await db.rows('inbox', { message_type: 'digest', state: 2 })).toHaveLength(tenants.length);
+});
+
+test('the old payload gets no run for a time that has come since the claim', async () => {
+  const { tx, commit } = await begin();
+  let now = Date.now();
+  async function saveBeforeTheTime() {
+    await inbox.add(tx, { ...saved('t13'), payload: { plan: 'new' } });
+    await commit();
+    now = times[1] + 1;
+  }
+  const worker = startWorker(saveBeforeTheTime, { clock: { ...realClock, now: () => now } });
+  await worker.ended;
+  const runs = await db.rows('inbox', { message_type: 'digest', partition_key: 't13' });
+  const late = runs.filter((run) => JSON.stringify(run.headers).includes(new Date(times[1]).toISOString()));
+  expect(late.map(({ payload }) => payload)).not.toContain('{}');
+  expect(runs).not.toEqual([]);
+});
+
 test('a worker that stops gives back what it can write, and does not wait for a saved schedule', async () => {
   const { tx, rollback } = await begin();
-  const worker = startWorker(() => inbox.add(tx, [saved('t13'), { ...key('t18'), payload: {} }]));
+  const worker = startWorker(() => inbox.add(tx, [saved('t13'), jobOf('t18')]));
   await worker.untilRan(without('t13', 't18'));
   worker.stop.abort();
   expect(await worker.ended).toMatchObject({ unavailable: undefined, released: 1, lost: 1 });
