@@ -5,7 +5,7 @@ import { codeOf } from '../../shared/engines/common/migration/routine-files.ts';
 import { allRoutines } from '../../shared/engines/common/routines.ts';
 import { migrate, migrationSql, postgresNames } from '../../shared/engines/postgres/index.ts';
 import { asAdmin } from '../support/database.ts';
-import { oldestAndLast } from '../support/depth.ts';
+import { oldestAndLast, oneOrAll } from '../support/depth.ts';
 import { runScript } from '../support/script.ts';
 import { type Release, releases } from './releases.ts';
 import { useDatabase } from './support/checks.ts';
@@ -84,7 +84,7 @@ describe.each(Object.entries(upgrades))('after %s', (_, upgrade) => {
   });
 });
 
-test.each(routineNames)('an upgrade that stopped before %s resumes without a repair', async (name) => {
+test.each(oneOrAll(routineNames))('an upgrade that stopped before %s resumes without a repair', async (name) => {
   const expected = await routinesOfNewDatabase();
   const pool = await emptyDatabase();
   await restoreSchema(pool, releases.find(({ version }) => version === '0.7.0') as Release);
