@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { namedConsumerWorker } from '../../shared/core/digest.ts';
-import { cli } from '../support/cli.ts';
+import { cliMain, startNode } from '../support/cli.ts';
 import { startConsoleProcess } from '../support/console.ts';
 import { engine } from '../support/engine/engine.ts';
 import { failedColumns, operatingOn } from '../support/engine/operations.ts';
@@ -225,7 +225,7 @@ it.runIf(process.platform === 'linux')(
       DISPLAY: ':0',
       NODE_OPTIONS: '--import=data:text/javascript,process.stdout.isTTY=true',
     };
-    const ended = cli(['console', '--url', db.url, '--idle', '15s'], terminal);
+    const { ended } = startNode([cliMain(), 'console', '--url', db.url, '--idle', '15s'], terminal);
     const opened = () => readFile(join(folder, 'opened'), 'utf8');
     await expect.poll(opened, { timeout: 60_000 }).toMatch(/^\d+ \/\S+open\.html\n$/);
     const [pid, file = ''] = (await opened()).trim().split(' ');
