@@ -14,6 +14,8 @@ export interface Names extends Pick<TableOptions, 'planHints'> {
   readonly lanes: string;
   readonly keys: string;
   readonly inboxLanes: string;
+  /** @internal */
+  readonly tenants: string;
   readonly receipts: string;
   readonly workers: string;
   /** @internal */

@@ -156,7 +156,7 @@ OUTPUT ${claimedColumns}, c.[Size] AS [bytes], c.[Alone] AS [alone], c.[Place] A
 const claimedColumns = `${idText('inserted.[Id]')} AS [id], ${idText('inserted.[LockToken]')} AS [lock_token],
   ISNULL(inserted.[Consumer], N'') AS [consumer], inserted.[Source] AS [source], inserted.[ExternalMessageId] AS [external_message_id],
   inserted.[MessageType] AS [message_type], inserted.[Headers] AS [headers],
-  inserted.[CorrelationId] AS [correlation_id], inserted.[PartitionKey] AS [partition_key],
+  inserted.[CorrelationId] AS [correlation_id], inserted.[PartitionKey] AS [partition_key], inserted.[Tenant] AS [tenant],
   inserted.[RetryCount] AS [retry_count], inserted.[MaxRetries] AS [max_retries], inserted.[LostLeases] AS [lost_leases],
   inserted.[Replays] AS [replays], inserted.[FinalAttempt] AS [final_attempt], inserted.[LastError] AS [last_error],
   CASE WHEN ISJSON(inserted.[Attempts]) = 1 THEN JSON_VALUE(inserted.[Attempts], '$[0].unavailable') END AS [was_unavailable],

@@ -17,6 +17,7 @@ export const migrationFiles = [
   '0015_routine_files.sql',
   '0016_lasting_schedules.sql',
   '0017_request_versions.sql',
+  '0018_tenants.sql',
 ] as const;
 
 /** The schema version that this build works with. */

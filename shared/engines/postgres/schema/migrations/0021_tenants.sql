@@ -1,0 +1,67 @@
+-- A message's tenant, and what lets tenants take turns. Each step locks one table.
+
+-- step: inbox tenant
+ALTER TABLE {{inbox}}
+  ADD COLUMN IF NOT EXISTS tenant varchar(200) NULL;
+
+-- step: keys tenant
+-- That of the key's head.
+ALTER TABLE {{schema}}.inbox_keys
+  ADD COLUMN IF NOT EXISTS tenant varchar(200) NULL;
+
+-- step: outbox tenant
+ALTER TABLE {{outbox}}
+  ADD COLUMN IF NOT EXISTS tenant varchar(200) NULL;
+
+-- step: archive tenant
+ALTER TABLE {{outbox_archive}}
+  ADD COLUMN IF NOT EXISTS tenant varchar(200) NULL;
+
+-- step: tenants
+-- A tenant of a type that is held or capped. No producer writes here. `running_ids` and `running_tokens` are the leases
+-- that were last admitted under the cap. Only those that still last count, so a completion writes nothing here.
+CREATE TABLE IF NOT EXISTS {{schema}}.inbox_tenants (
+  consumer       varchar(200) NOT NULL,
+  message_type   varchar(200) NOT NULL,
+  tenant         varchar(200) NOT NULL,
+  held_until_utc timestamptz  NULL,
+  max_running    integer      NULL,
+  running_ids    uuid[]       NULL,
+  running_tokens uuid[]       NULL,
+  PRIMARY KEY (consumer, message_type, tenant)
+) WITH (fillfactor = 50, autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_cost_delay = 0);
+
+-- The table gets the owner and the rights of the types' table. Only maintain's logins may delete workers, so they may
+-- delete here too.
+DO $relaybox$
+DECLARE
+  tenants constant regclass := '{{tenants_literal}}';
+  lanes constant regclass := '{{inbox_lanes_literal}}';
+  workers constant regclass := '{{workers_literal}}';
+  statement text;
+BEGIN
+  FOR statement IN
+    SELECT format('GRANT %s ON TABLE %s TO %s', privilege_type, tenants, grantee::regrole)
+    FROM pg_class CROSS JOIN aclexplode(coalesce(relacl, acldefault('r', relowner)))
+    WHERE grantee <> 0 AND ((oid = lanes AND privilege_type IN ('SELECT', 'INSERT', 'UPDATE'))
+      OR (oid = workers AND privilege_type = 'DELETE'))
+  LOOP
+    EXECUTE statement;
+  END LOOP;
+  BEGIN
+    EXECUTE format('ALTER TABLE %s OWNER TO %s', tenants, (SELECT relowner::regrole FROM pg_class WHERE oid = lanes));
+  EXCEPTION WHEN insufficient_privilege THEN NULL;
+  END;
+END $relaybox$;
+
+-- step: inbox turns, concurrently
+-- The ring of tenants, which inbox/tenants/ring.ts explains. The last condition is always true. Only a statement that
+-- compares the hash implies it, so no other can be planned on this index.
+CREATE INDEX CONCURRENTLY IF NOT EXISTS {{inbox_index_turns}} ON {{inbox}}
+  (consumer, message_type, COALESCE(hashtextextended(tenant::text, 0::bigint), '-9223372036854775808'::bigint), COALESCE(next_attempt_at_utc, '-infinity'::timestamp with time zone), sequence)
+  WHERE processed_at_utc IS NULL AND partition_key IS NULL AND COALESCE(hashtextextended(tenant::text, 0::bigint), '-9223372036854775808'::bigint) IS NOT NULL;
+
+-- step: keys turns, concurrently
+CREATE INDEX CONCURRENTLY IF NOT EXISTS {{keys_index_turns}} ON {{schema}}.inbox_keys
+  (consumer, head_type, COALESCE(hashtextextended(tenant::text, 0::bigint), '-9223372036854775808'::bigint), COALESCE(next_attempt_at_utc, '-infinity'::timestamp with time zone), head_sequence)
+  WHERE NOT blocked AND COALESCE(hashtextextended(tenant::text, 0::bigint), '-9223372036854775808'::bigint) IS NOT NULL;

@@ -1,0 +1,38 @@
+-- A message's tenant, and what lets tenants take turns. Each step locks one table.
+
+-- step: inbox tenant
+IF COL_LENGTH({{inbox_literal}}, N'Tenant') IS NULL ALTER TABLE {{inbox}} ADD [Tenant] NVARCHAR(200) COLLATE {{binary}} NULL;
+
+-- step: keys tenant
+-- That of the key's head.
+IF COL_LENGTH({{keys_literal}}, N'Tenant') IS NULL ALTER TABLE {{keys}} ADD [Tenant] NVARCHAR(200) COLLATE {{binary}} NULL;
+
+-- step: outbox tenant
+IF COL_LENGTH({{outbox_literal}}, N'Tenant') IS NULL ALTER TABLE {{outbox}} ADD [Tenant] NVARCHAR(200) COLLATE {{binary}} NULL;
+
+-- step: archive tenant
+IF COL_LENGTH({{outbox_archive_literal}}, N'Tenant') IS NULL ALTER TABLE {{outbox_archive}} ADD [Tenant] NVARCHAR(200) COLLATE {{binary}} NULL;
+
+-- step: tenants
+-- A tenant of a type that is held or capped. No producer writes here. Running lists the leases that were last admitted
+-- under the cap, as JSON. Only those that still last count, so a completion writes nothing here.
+IF OBJECT_ID({{tenants_literal}}) IS NULL
+  CREATE TABLE {{tenants}} (
+    [LaneDigest]    BINARY(32)     NOT NULL,
+    [Tenant]        NVARCHAR(200)  COLLATE {{binary}} NOT NULL,
+    [HeldUntilUtc]  DATETIMEOFFSET NULL,
+    [MaxRunning]    INT            NULL,
+    [Running]       NVARCHAR(MAX)  NULL,
+    PRIMARY KEY CLUSTERED ([LaneDigest], [Tenant]) WITH (ALLOW_PAGE_LOCKS = OFF)
+  );
+ALTER TABLE {{tenants}} SET (LOCK_ESCALATION = DISABLE);
+-- The table gets the rights of the types' table. Only maintain's logins may delete workers, so they may delete here too.
+DECLARE @tenant_grants NVARCHAR(MAX) = (
+  SELECT CONCAT(N'GRANT ', p.[permission_name] COLLATE DATABASE_DEFAULT, N' ON OBJECT::', {{tenants_literal}}, N' TO ', QUOTENAME(USER_NAME(p.[grantee_principal_id])), N';')
+  FROM sys.database_permissions AS p
+  WHERE p.[class] = 1 AND p.[minor_id] = 0 AND p.[state] IN ('G', 'W') AND p.[grantee_principal_id] <> DATABASE_PRINCIPAL_ID(N'public')
+    AND ((p.[major_id] = OBJECT_ID({{inbox_lanes_literal}}) AND p.[type] IN ('SL', 'IN', 'UP'))
+      OR (p.[major_id] = OBJECT_ID({{workers_literal}}) AND p.[type] = 'DL'))
+  FOR XML PATH(''), TYPE
+).value('.', 'NVARCHAR(MAX)');
+IF @tenant_grants IS NOT NULL EXEC (@tenant_grants);
