@@ -75,7 +75,7 @@ onSqlServer("the inbox's procedures", (fixture) => {
     await add(job);
     const requests = { add: [toJson(jobOf(key), 0)], cancel: key, get: [{ n: 0, ...key }] };
     for (const [procedure, request] of Object.entries(requests))
-      await expect(call(procedure, request, ', @version = 4')).rejects.toMatchObject({
+      await expect(call(procedure, request, ', @version = 5')).rejects.toMatchObject({
         number: UNKNOWN_VERSION,
       });
     expect(await stored(key)).toEqual([job.externalMessageId]);

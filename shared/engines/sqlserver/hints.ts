@@ -13,6 +13,9 @@ export const committed = 'WITH (READCOMMITTED, ROWLOCK)';
 /** Neither waits nor skips, and may see uncommitted rows. Use it only for a report, or for a hint that is checked again. */
 export const dirty = 'WITH (READUNCOMMITTED)';
 
+/** Like `dirty`, for a row that is found by its primary key. */
+export const peeking = 'WITH (READUNCOMMITTED, FORCESEEK)';
+
 /** Locks a claim's candidates, and skips rows that another session has locked. */
 export const claiming = 'WITH (UPDLOCK, READPAST, ROWLOCK, READCOMMITTEDLOCK)';
 

@@ -11,9 +11,16 @@ export function lastOfEachKey(rows: readonly NewInboxRow[]): Map<NewInboxRow, Ne
   for (const [index, row] of rows.entries()) {
     if (!row.job) continue;
     const earlier = last.get(keys[index]);
-    last.set(keys[index], earlier && row.keepsTime ? withEarlierTime(row, earlier) : row);
+    last.set(keys[index], earlier ? replacing(row, earlier) : row);
   }
   return new Map(rows.map((row, index) => [row, last.get(keys[index]) ?? row]));
+}
+
+function replacing(row: NewInboxRow, earlier: NewInboxRow): NewInboxRow {
+  const timed = row.keepsTime ? withEarlierTime(row, earlier) : row;
+  return row.tenant === undefined && earlier.tenant !== undefined
+    ? { ...timed, tenant: earlier.tenant }
+    : timed;
 }
 
 /** Only the database's clock can compare a delay with a time, so the row keeps the earliest of each. */

@@ -17,7 +17,7 @@ export function inboxHarnessOn(db: EngineDatabase): () => Promise<FullInboxHarne
   const person = { by: 'ann', reason: 'the contract' };
   return async () => {
     const instances = [db.instance({ max: 16 }), db.instance({ max: 8 })] as const;
-    await db.clear('effects', 'inbox', 'keys', 'inboxLanes', 'receipts');
+    await db.clear('effects', 'inbox', 'keys', 'inboxLanes', 'tenants', 'receipts');
     const open: Transaction<TestTx>[] = [];
     return {
       store: noting(instances[0].inbox, open),

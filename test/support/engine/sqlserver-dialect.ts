@@ -10,9 +10,9 @@ import type { Kind, Table } from './tables.ts';
 
 /** The tables' names in statements. */
 export function tableNames(names: Names): Record<Table, string> {
-  const { outbox, inbox, leases, lanes, keys, inboxLanes, receipts, workers } = names;
+  const { outbox, inbox, leases, lanes, keys, inboxLanes, tenants, receipts, workers } = names;
   return {
-    ...{ outbox, inbox, leases, lanes, keys, inboxLanes, receipts, workers },
+    ...{ outbox, inbox, leases, lanes, keys, inboxLanes, tenants, receipts, workers },
     archive: names.outboxArchive,
     traffic: names.traffic,
     effects: 'dbo.Effects',

@@ -19,6 +19,7 @@ export const touched: Readonly<Record<Table, string>> = {
   lanes: 'paused_by',
   keys: 'lock_token',
   inboxLanes: 'paused_by',
+  tenants: 'max_running',
   receipts: 'received_at_utc',
   workers: 'last_cycle_at_utc',
   effects: 'id',

@@ -11,8 +11,8 @@ const find = statement({
   sql: (
     names,
     $,
-  ) => `SELECT given.id, i.message_type, i.headers::text FROM unnest(${$.externalMessageIds}::text[]) AS given (id) CROSS JOIN LATERAL (
-  SELECT message_type, headers FROM ${names.inbox} WHERE consumer = ${$.consumer} AND source = ${$.source} AND external_message_id = given.id LIMIT 1
+  ) => `SELECT given.id, i.message_type, i.tenant, i.headers::text FROM unnest(${$.externalMessageIds}::text[]) AS given (id) CROSS JOIN LATERAL (
+  SELECT message_type, tenant, headers FROM ${names.inbox} WHERE consumer = ${$.consumer} AND source = ${$.source} AND external_message_id = given.id LIMIT 1
 ) AS i`,
 });
 
@@ -22,6 +22,7 @@ export async function findRows(database: Database, names: Names, lookup: RowLook
   return rows.map((row) => ({
     externalMessageId: row['id'] as string,
     messageType: row['message_type'] as string,
+    ...(row['tenant'] != null && { tenant: String(row['tenant']) }),
     headers: storedHeaders(row['headers'] as string | null),
   }));
 }

@@ -10,7 +10,7 @@ export async function findRows(database: Database, names: Names, lookup: RowLook
   const digests = lookup.externalMessageIds.map((id) => digestHex(lookup.consumer, lookup.source, id));
   const { rows } = await database.query(
     `
-SELECT i.[ExternalMessageId] AS [id], i.[MessageType] AS [message_type], i.[Headers] AS [headers]
+SELECT i.[ExternalMessageId] AS [id], i.[MessageType] AS [message_type], i.[Tenant] AS [tenant], i.[Headers] AS [headers]
 FROM OPENJSON(@p1) WITH ([digest] CHAR(64) '$') AS d
 INNER JOIN ${names.inbox} AS i ${writing} ON i.[Identity] = ${digestFrom('d.[digest]')};`,
     [JSON.stringify(digests)],
@@ -18,6 +18,7 @@ INNER JOIN ${names.inbox} AS i ${writing} ON i.[Identity] = ${digestFrom('d.[dig
   return rows.map((row) => ({
     externalMessageId: row['id'] as string,
     messageType: row['message_type'] as string,
+    ...(row['tenant'] != null && { tenant: String(row['tenant']) }),
     headers: storedHeaders((row['headers'] ?? null) as string | null),
   }));
 }

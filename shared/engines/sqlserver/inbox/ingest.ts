@@ -24,7 +24,7 @@ import { distinctKeys, lockKeys, refreshKeys } from './keys.ts';
  */
 function ingestSql(names: Names): string {
   const copied = `[Id], [Consumer], [Source], [ExternalMessageId], [MessageType], [Payload], [Headers], [CorrelationId],
-    [PartitionKey], [MaxRetries], [LastError], [Sequence]`;
+    [PartitionKey], [Tenant], [MaxRetries], [LastError], [Sequence]`;
   const insert = `
   IF NOT EXISTS (SELECT 1 FROM ${names.inbox} AS i ${writing} WHERE i.[Identity] = @identity)
     INSERT INTO ${names.inbox} (${copied}, [CreatedAtUtc], [State], [ProcessedAtUtc])
@@ -38,15 +38,15 @@ DECLARE @added TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY);
 DECLARE @input TABLE ([Identity] BINARY(32) NOT NULL, [n] INT NOT NULL, [Id] UNIQUEIDENTIFIER NOT NULL, [Consumer] NVARCHAR(200) NOT NULL,
   [Source] NVARCHAR(200) NOT NULL, [ExternalMessageId] NVARCHAR(300) NOT NULL, [MessageType] NVARCHAR(200) NOT NULL,
   [Payload] NVARCHAR(MAX) NOT NULL, [Headers] NVARCHAR(MAX) NULL, [CorrelationId] NVARCHAR(200) NULL, [PartitionKey] NVARCHAR(200) NULL,
-  [MaxRetries] INT NOT NULL, [LastError] NVARCHAR(MAX) NULL, [Sequence] BIGINT NOT NULL, PRIMARY KEY ([Identity], [n]));${atomically(`${lockKeys(names, { create: true })}
+  [Tenant] NVARCHAR(200) NULL, [MaxRetries] INT NOT NULL, [LastError] NVARCHAR(MAX) NULL, [Sequence] BIGINT NOT NULL, PRIMARY KEY ([Identity], [n]));${atomically(`${lockKeys(names, { create: true })}
 INSERT INTO @input ([Identity], [n], ${copied})
 SELECT ${digestFrom('r.[identity]')}, r.[n], r.[id], r.[consumer], r.[source], r.[externalMessageId], r.[messageType], r.[payload], r.[headers],
-  r.[correlationId], r.[partitionKey], r.[maxRetries], r.[failedReason], NEXT VALUE FOR ${names.inboxSequence} OVER (ORDER BY r.[n])
+  r.[correlationId], r.[partitionKey], r.[tenant], r.[maxRetries], r.[failedReason], NEXT VALUE FOR ${names.inboxSequence} OVER (ORDER BY r.[n])
 FROM OPENJSON(@p2) WITH ([identity] CHAR(64), [n] INT, [id] UNIQUEIDENTIFIER, [consumer] NVARCHAR(200), [source] NVARCHAR(200),
   [externalMessageId] NVARCHAR(300), [messageType] NVARCHAR(200), [payload] NVARCHAR(MAX), [headers] NVARCHAR(MAX),
-  [correlationId] NVARCHAR(200), [partitionKey] NVARCHAR(200), [maxRetries] INT, [failedReason] NVARCHAR(MAX)) AS r;${ascending('@input', 'Identity', '@identity', insert)}${refreshKeys(names, { quiet: true })}`)}
+  [correlationId] NVARCHAR(200), [partitionKey] NVARCHAR(200), [tenant] NVARCHAR(200), [maxRetries] INT, [failedReason] NVARCHAR(MAX)) AS r;${ascending('@input', 'Identity', '@identity', insert)}${refreshKeys(names, { quiet: true })}`)}
 SELECT IIF(a.[Id] IS NULL, 0, 1) AS [added], CASE WHEN a.[Id] IS NULL THEN (
-  SELECT TOP (1) IIF((i.[ErasedAtUtc] IS NULL AND ${differs('Payload')}) OR ${differs('MessageType')}, 1, 0)
+  SELECT TOP (1) IIF((i.[ErasedAtUtc] IS NULL AND ${differs('Payload')}) OR ${differs('MessageType')} OR ${differs('Tenant')}, 1, 0)
   FROM ${names.inbox} AS i ${writing} WHERE i.[Identity] = r.[Identity]) END AS [differs]
 FROM @input AS r LEFT JOIN @added AS a ON a.[Id] = r.[Id]
 ORDER BY r.[n];`;

@@ -60,20 +60,20 @@ SELECT d.[id], w.[Id] FROM ${given} CROSS APPLY (
 ) AS w;
 DECLARE @asked TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY, [RunId] UNIQUEIDENTIFIER NOT NULL, [Waiting] UNIQUEIDENTIFIER NULL,
   [Source] NVARCHAR(200) NOT NULL, [MessageType] NVARCHAR(200) NOT NULL, [Consumer] NVARCHAR(200) NULL, [PartitionKey] NVARCHAR(200) NULL,
-  [Payload] NVARCHAR(MAX) NOT NULL, [CorrelationId] NVARCHAR(200) NULL, [Headers] NVARCHAR(MAX) NOT NULL);
-INSERT INTO @asked ([Id], [RunId], [Waiting], [Source], [MessageType], [Consumer], [PartitionKey], [Payload], [CorrelationId], [Headers])
+  [Payload] NVARCHAR(MAX) NOT NULL, [CorrelationId] NVARCHAR(200) NULL, [Tenant] NVARCHAR(200) NULL, [Headers] NVARCHAR(MAX) NOT NULL);
+INSERT INTO @asked ([Id], [RunId], [Waiting], [Source], [MessageType], [Consumer], [PartitionKey], [Payload], [CorrelationId], [Tenant], [Headers])
 SELECT i.[Id], d.[runId], (
     SELECT TOP (1) w.[Id] FROM @runs AS r INNER LOOP JOIN ${names.inbox} AS w ${writing} ON w.[Id] = r.[Id]
     WHERE r.[ScheduleId] = d.[id]
       AND ${besides(isUnclaimed('w'))}
-  ), d.[source], d.[messageType], i.[Consumer], i.[PartitionKey], i.[Payload], i.[CorrelationId],
+  ), d.[source], d.[messageType], i.[Consumer], i.[PartitionKey], i.[Payload], i.[CorrelationId], i.[Tenant],
   JSON_MODIFY(${lasting}, '$."${scheduleHeaders.scheduledAt}"', ${iso(now)})
 FROM ${given} INNER LOOP JOIN ${names.inbox} AS i ${writing} ON i.[Id] = d.[id]
 WHERE ${besides(`i.[ProcessedAtUtc] IS NULL AND i.[LastError] IS NULL AND ${asSeen('inbox', 'i')}`)};
 INSERT INTO ${names.inbox} ([Id], [ExternalMessageId], [Consumer], [Source], [MessageType], [PartitionKey], [Payload], [CorrelationId],
-  [Headers], [CreatedAtUtc], [State], [MaxRetries])
+  [Tenant], [Headers], [CreatedAtUtc], [State], [MaxRetries])
 SELECT a.[RunId], ${idText('a.[RunId]')}, a.[Consumer], a.[Source], a.[MessageType], a.[PartitionKey], a.[Payload], a.[CorrelationId],
-  a.[Headers], ${now}, 0, ${defaults.inboxMaxRetries}
+  a.[Tenant], a.[Headers], ${now}, 0, ${defaults.inboxMaxRetries}
 FROM @asked AS a WHERE a.[Waiting] IS NULL;
 SELECT ${idText('a.[Id]')} AS [id], ${idText('ISNULL(a.[Waiting], a.[RunId])')} AS [run] FROM @asked AS a;`;
 }

@@ -34,7 +34,7 @@ describe('the inbox on SQL Server', () => {
       for (const call of [() => inbox.add(tx, job), () => inbox.cancel(tx, job), () => inbox.get(tx, job)])
         await expect(call()).rejects.toThrow(/from an earlier release.*relaybox migrate/);
       expect(calls).toEqual(
-        ['add', 'cancel', 'get'].map((name) => `EXEC [dbo].[relaybox_inbox_${name}] @p1, @version = 3;`),
+        ['add', 'cancel', 'get'].map((name) => `EXEC [dbo].[relaybox_inbox_${name}] @p1, @version = 4;`),
       );
     },
   );

@@ -1,5 +1,4 @@
--- The inbox's routines serve the requests of 0.20.0 and later. The add comes first, because it refuses the older ones
--- for which the previous save made room.
+-- The inbox's routines serve the requests of 0.20.0 and later.
 
 -- step: relaybox_inbox_add, routine 019b6e12
 

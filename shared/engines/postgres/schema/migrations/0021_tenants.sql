@@ -65,3 +65,12 @@ CREATE INDEX CONCURRENTLY IF NOT EXISTS {{inbox_index_turns}} ON {{inbox}}
 CREATE INDEX CONCURRENTLY IF NOT EXISTS {{keys_index_turns}} ON {{schema}}.inbox_keys
   (consumer, head_type, COALESCE(hashtextextended(tenant::text, 0::bigint), '-9223372036854775808'::bigint), COALESCE(next_attempt_at_utc, '-infinity'::timestamp with time zone), head_sequence)
   WHERE NOT blocked AND COALESCE(hashtextextended(tenant::text, 0::bigint), '-9223372036854775808'::bigint) IS NOT NULL;
+
+-- step: relaybox_inbox_add, routine 115ac1f6
+-- The add comes before the save, because it refuses the requests of 0.19.0, for which the previous save made room.
+
+-- step: relaybox_schedule_save, routine 6dbdfc12
+
+-- step: relaybox_inbox_cancel, routine 95a13c36
+
+-- step: relaybox_inbox_get, routine 9f3c5ab7

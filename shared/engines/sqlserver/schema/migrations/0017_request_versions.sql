@@ -1,5 +1,4 @@
--- The inbox's routines serve the requests of 0.20.0 and later. The add comes first, so that it refuses a worker of 0.19.0
--- before the save stops serving one.
+-- The inbox's routines serve the requests of 0.20.0 and later.
 
 -- step: relaybox_inbox_add, routine b70aa3d6
 

@@ -36,3 +36,12 @@ DECLARE @tenant_grants NVARCHAR(MAX) = (
   FOR XML PATH(''), TYPE
 ).value('.', 'NVARCHAR(MAX)');
 IF @tenant_grants IS NOT NULL EXEC (@tenant_grants);
+
+-- step: relaybox_inbox_add, routine b5e81ae8
+-- The add comes before the save, so that it refuses a worker of 0.19.0 before the save stops serving one.
+
+-- step: relaybox_schedule_save, routine 013d9b7e
+
+-- step: relaybox_inbox_cancel, routine 563dd468
+
+-- step: relaybox_inbox_get, routine 866fba0a

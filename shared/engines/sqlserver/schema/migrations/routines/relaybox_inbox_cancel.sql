@@ -10,7 +10,7 @@ AS
 BEGIN
   SET NOCOUNT ON;
   IF ISNULL(@version, 0) < 2 THROW 51207, N'Relaybox: this database no longer serves this release. Deploy 0.20.0 or later', 1;
-  IF @version > 3 THROW 51206, N'Relaybox: relaybox_inbox_cancel does not know this version of the request', 1;
+  IF @version > 4 THROW 51206, N'Relaybox: relaybox_inbox_cancel does not know this version of the request', 1;
   IF @@TRANCOUNT = 0 THROW 51201, N'Relaybox: inbox.cancel needs a transaction', 1;
   DECLARE @consumer NVARCHAR(200), @source NVARCHAR(200), @externalId NVARCHAR(300), @givenKey NVARCHAR(200), @digest BINARY(32),
     @replayOf BIGINT, @hasRemoved BIT = 0, @hasLeft BIT = 0;
@@ -156,7 +156,8 @@ BEGIN
         ELSE
         BEGIN
           UPDATE k SET [HeadSequence] = @sequence, [HeadType] = @type, [LaneDigest] = @lane, [Blocked] = IIF(@state = 3, 1, 0),
-            [NextAttemptAtUtc] = IIF(@state = 3, NULL, @headDue)
+            [NextAttemptAtUtc] = IIF(@state = 3, NULL, @headDue),
+            [Tenant] = (SELECT t.[Tenant] FROM {{inbox}} AS t WITH (READUNCOMMITTED, FORCESEEK) WHERE t.[Id] = @head)
           FROM {{keys}} AS k WITH (ROWLOCK, READCOMMITTEDLOCK, FORCESEEK) WHERE k.[KeyDigest] = @key;
           IF @onlyJob IS NULL SET @hasLeft = 1;
         END;

@@ -12,7 +12,7 @@ BEGIN
   SET NOCOUNT ON;
   SET XACT_ABORT OFF;
   IF ISNULL(@version, 0) < 2 THROW 51207, N'Relaybox: this database no longer serves this release. Deploy 0.20.0 or later', 1;
-  IF @version > 3 THROW 51206, N'Relaybox: relaybox_inbox_get does not know this version of the request', 1;
+  IF @version > 4 THROW 51206, N'Relaybox: relaybox_inbox_get does not know this version of the request', 1;
   DECLARE @now DATETIMEOFFSET = TODATETIMEOFFSET(SYSUTCDATETIME(), 0), @epoch DATETIMEOFFSET = '1970-01-01T00:00:00+00:00',
     @none UNIQUEIDENTIFIER = '00000000-0000-0000-0000-000000000000', @tries INT = 0;
   -- What was asked for, and the row that it names.
