@@ -18,7 +18,7 @@ export const schema = v.custom(
 /** Checks a `messages` option. */
 export const catalogue = v.record(
   text(1, 200),
-  fields({ schema, ...optional({ destination: text(1, 300), partitionKey: callable }) }),
+  fields({ schema, ...optional({ destination: text(1, 300), partitionKey: callable, tenant: callable }) }),
   'the result of defineMessages()',
 );
 

@@ -9,7 +9,7 @@ export interface Refusal {
   readonly index: number;
 }
 
-type Stored = Pick<OutboxRow, 'payload' | 'partitionKey'>;
+type Stored = Pick<OutboxRow, 'payload' | 'partitionKey' | 'tenant'>;
 
 type Retake = (message: Pick<NewMessage, 'messageType' | 'payload'>, index: number) => void;
 
@@ -71,9 +71,10 @@ export class Verdicts {
 /** A schema gets the caller's own payload, unless that has changed since the call. It then gets the one that is stored. */
 function asAtCall(message: NewMessage, row: Stored | undefined): NewMessage {
   if (row === undefined || jsonOf(message.payload) === row.payload) return message;
-  // The copy has text in place of dates, so its key must not be computed again.
-  const { partitionKey } = row;
-  return { ...message, payload: JSON.parse(row.payload), ...(partitionKey !== null && { partitionKey }) };
+  // The copy has text in place of dates, so its key and its tenant must not be computed again.
+  const { partitionKey, tenant } = row;
+  const payload: unknown = JSON.parse(row.payload);
+  return { ...message, payload, tenant, ...(partitionKey !== null && { partitionKey }) };
 }
 
 function jsonOf(payload: unknown): string | undefined {

@@ -34,7 +34,7 @@ export function fromMetadata(
     throw new Rejected(`its ${place}.relaybox is not "${MARK}", the only format this release can read`);
   const given = asObject(headers);
   if (!given) throw new Rejected(`its ${place}.headers is not an object`);
-  const { id, type, source, correlationId, partitionKey, traceparent, hops } = metadata;
+  const { id, type, source, correlationId, partitionKey, tenant, traceparent, hops } = metadata;
   const exact = withExactText(given, () => memberText(text(), 'headers'));
-  return { id, type, source, correlationId, partitionKey, traceparent, hops, headers: exact };
+  return { id, type, source, correlationId, partitionKey, tenant, traceparent, hops, headers: exact };
 }

@@ -3,6 +3,7 @@ import { characters, unstorable } from '../../core/text.ts';
 import { columns } from '../limits.ts';
 import type { Headers } from '../message.ts';
 import { serialisePayload } from '../serialise.ts';
+import { brokenTenantRule } from '../tenant.ts';
 import type { JsonObject } from './json.ts';
 import { type Facts, names, reservedPrefix, UNREADABLE_TYPE } from './names.ts';
 
@@ -28,6 +29,8 @@ export interface ReadMessage {
   readonly headers: Headers;
   readonly correlationId: string | null;
   readonly partitionKey: string | null;
+  /** Absent if the message has none. */
+  readonly tenant?: string;
 }
 
 /** What an envelope holds, unchecked: a stranger may have written any of it. */
@@ -62,7 +65,16 @@ export function toMessage(candidate: Candidate): ReadMessage {
     headers: toHeaders(candidate),
     correlationId: optional('correlation id', candidate.correlationId, columns.correlationId),
     partitionKey: optional('partition key', candidate.partitionKey, columns.partitionKey),
+    ...toTenant(candidate),
   };
+}
+
+function toTenant(candidate: Candidate): Pick<ReadMessage, 'tenant'> | undefined {
+  const tenant = optional('tenant', candidate.tenant, columns.tenant);
+  if (tenant === null) return undefined;
+  const rule = brokenTenantRule(tenant);
+  if (rule) throw new Rejected(`its tenant must be ${rule}`);
+  return { tenant };
 }
 
 function required(what: string, value: unknown, limit: number): string {

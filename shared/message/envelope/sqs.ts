@@ -47,12 +47,13 @@ export function toSqs(message: OutgoingMessage, options: SqsTarget): SqsEnvelope
       `the ${broker} message is ${bytes} bytes, but the limit is ${maxBytes} (the payload is ${Buffer.byteLength(body)} bytes)`,
     );
   }
-  const { partitionKey, id, replay } = message;
+  const { partitionKey, tenant, id, replay } = message;
+  // FIFO requires a group, and keeps its order. A standard queue uses it only for fair scheduling.
+  const group = options.fifo ? (partitionKey ?? id) : (tenant ?? partitionKey);
   return {
     body,
     ...attributes,
-    // FIFO requires a group. A standard queue uses it only for fair scheduling.
-    groupId: partitionKey === null ? (options.fifo ? id : undefined) : groupIdOf(partitionKey),
+    groupId: group === null ? undefined : groupIdOf(group),
     // Without the suffix, FIFO would drop a message requeued within five minutes.
     deduplicationId: options.fifo ? (replay > 0 ? `${id}.${replay}` : id) : undefined,
     bytes,
@@ -74,10 +75,10 @@ export function hasOurAttributes(attributes: Headers): boolean {
   return names.id in attributes || names.type in attributes;
 }
 
-/** A key that is not a legal group id is hashed. */
-function groupIdOf(partitionKey: string): string {
-  if (/^[\x21-\x7E]{1,128}$/.test(partitionKey)) return partitionKey;
-  return createHash('sha256').update(partitionKey).digest('hex');
+/** A key or a tenant that is not a legal group id is hashed. */
+function groupIdOf(group: string): string {
+  if (/^[\x21-\x7E]{1,128}$/.test(group)) return group;
+  return createHash('sha256').update(group).digest('hex');
 }
 
 /** SQS's rules for characters apply to topics too, because SNS cannot deliver anything else to a queue. */

@@ -19,6 +19,7 @@ test.each<[string, string, 'relaybox' | 'plain', Partial<sns.CfnSubscriptionProp
     'plain',
     { filterPolicy: { 'relaybox-partition-key': [{ prefix: 'eu' }] } },
   ],
+  ['FAIL', 'a filter on the tenant', 'plain', { filterPolicy: { 'relaybox-tenant': ['acme'] } }],
   [
     'PASS',
     'a filter on other sources',

@@ -178,6 +178,32 @@ describe('an unreadable record becomes a Failed row, and affects no others', () 
     ]);
   });
 
+  test('an invalid tenant is named as the reason, and a mapping can replace it after a requeue', async () => {
+    await into('tenants', [bySqs(outgoing({ tenant: 'a' })), bySqs(outgoing({ tenant: 'b ' }))]);
+    expect(await rows('tenants')).toMatchObject([
+      { state: 0, tenant: 'a' },
+      {
+        state: 3,
+        tenant: null,
+        last_error: expect.stringContaining('its tenant must be text without white space'),
+      },
+    ]);
+    await db.update('inbox', { state: 0, processed_at_utc: null }, { source: 'tenants', state: 3 });
+    await reread({
+      store,
+      consumer: '',
+      source: 'tenants',
+      leaseMs: 60_000,
+      mapping: (_, { body, attributes }) => ({
+        id: attributes['relaybox-id'] ?? '',
+        messageType: 'order.placed',
+        payload: body,
+        tenant: attributes['relaybox-tenant']?.trim(),
+      }),
+    });
+    expect(await rows('tenants')).toMatchObject([{ tenant: 'a' }, { state: 2 }, { state: 0, tenant: 'b' }]);
+  });
+
   test('requeued without a better mapping, it ends Failed again', async () => {
     await into('unmended', [raw('order;43')]);
     await db.update('inbox', { state: 0, processed_at_utc: null }, { source: 'unmended' });
