@@ -56,15 +56,19 @@ export async function outboxStatements(names = usualNames, answering = asGiven):
   const lease = { destination: `lane ${MARK}`, token: `token ${MARK}`, buckets: [3, 7] };
   const options = { leaseMs: 30_000, afterSuccess: 'keep', onFailedKey: 'block' } as const;
   const message = claimed();
-  const row = outboxRow({ partitionKey: MARK, payload: `"${MARK}"` });
+  const row = outboxRow({ partitionKey: MARK, tenant: MARK, payload: `"${MARK}"` });
   const probe = { destination: MARK, token: MARK, failures: 1, tried: [MARK] };
 
   await run('add', (store) => store.add([row]));
   await sqlServerProducer(names).insert(recording('producer add', sent, [], answering), [row], {
     serializeKeys: true,
   });
-  const kind = { id: row.id, destination: MARK, type: MARK };
-  await sqlServerProducer(names).kindsOf?.(recording('producer kinds', sent, [kind], answering), [row.id]);
+  const kind = { id: row.id, destination: MARK, type: MARK, tenant: MARK };
+  await sqlServerProducer(names).kindsOf?.(
+    recording('producer kinds', sent, [kind], answering),
+    [row.id],
+    true,
+  );
   await run('survey', (store) => store.survey({ failedKeys: true }));
   await run('lease', (store) => store.lease({ destination: MARK, limit: 8, leaseMs: 30_000 }));
   await run('lease named', (store) =>

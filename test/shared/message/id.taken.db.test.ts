@@ -5,6 +5,7 @@ import { inboxHandlerFor } from '../../../shared/lambda/functions/inbox-handler.
 import { ingestFor } from '../../../shared/lambda/functions/ingest.ts';
 import { sqsConsumerFor } from '../../../shared/lambda/functions/sqs-consumer.ts';
 import { withTransactionFor } from '../../../shared/lambda/functions/with-transaction.ts';
+import { withMessageContext } from '../../../shared/message/context.ts';
 import type { Mapping } from '../../../shared/message/envelope/mapping.ts';
 import { lambdaEngine } from '../../support/engine/lambda.ts';
 import { operatingOn } from '../../support/engine/operations.ts';
@@ -32,6 +33,30 @@ describe('outbox.add', () => {
       expect(await db.count('outbox')).toBe(2);
     },
   );
+
+  test("refuses another tenant's id, in one list or later, and skips a repeat with or without the tenant", async () => {
+    const of = (tenant?: string) => ({ ...placed, tenant });
+    await expect(send([of(), of('a'), of('b')])).rejects.toMatchObject(refusal('different for each tenant'));
+    await send(of('a'));
+    await expect(send(of('A'))).rejects.toMatchObject(refusal('different for each tenant'));
+    expect(await send([of('a'), of()])).toMatchObject([{ added: false }, { added: false }]);
+    expect(await db.rows('outbox')).toMatchObject([{ tenant: 'a' }]);
+  });
+
+  test('skips a message with a tenant if its id was stored without one', async () => {
+    await send(placed);
+    expect(await send({ ...placed, tenant: 'a' })).toMatchObject({ added: false });
+  });
+
+  test("refuses another tenant's id in a replay too, which may rename a type", async () => {
+    await send({ ...placed, tenant: 'a' });
+    const replay = (change) =>
+      produce(({ outbox }) =>
+        withMessageContext({ headers: {}, replayed: true }, () => outbox.add({ ...placed, ...change })),
+      );
+    expect(await replay({ tenant: 'a', messageType: 'renamed' })).toMatchObject({ added: false });
+    await expect(replay({ tenant: 'b' })).rejects.toMatchObject(refusal('different for each tenant'));
+  });
 
   test('refuses one id for two types in a list', async () => {
     await expect(send([placed, { ...placed, messageType: 'b' }])).rejects.toMatchObject(refusal('both'));

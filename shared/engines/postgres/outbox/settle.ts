@@ -71,7 +71,7 @@ const SETTLE = [...LEASE, 'leaseMs'] as const;
 
 /** The columns that the archive copies unchanged. */
 const ARCHIVED =
-  'id, destination, message_type, payload, headers, correlation_id, created_at_utc, next_attempt_at_utc, retry_count, max_retries, last_error, partition_key, sequence';
+  'id, destination, message_type, payload, headers, correlation_id, created_at_utc, next_attempt_at_utc, retry_count, max_retries, last_error, partition_key, tenant, sequence';
 
 /**
  * Makes the change `done` behind the fence, and extends the lease by `leaseMs`. 0 releases it.

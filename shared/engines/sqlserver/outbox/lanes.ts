@@ -161,7 +161,7 @@ DECLARE @until DATETIMEOFFSET = ${later('@p2')};${eachDestination(serve)}${worke
 /** Finds due lanes and leases their buckets on SQL Server. */
 export function outboxLanes(database: Database, names: Names): OutboxLanes {
   return {
-    insert: (rows) => insertRows(database, atomically(addSql(names)), rows),
+    insert: (rows) => insertRows(database, atomically(addSql(names, rows)), rows),
 
     survey: async (request) =>
       (await database.query(surveySql(names), [request?.failedKeys ? 1 : 0])).rows.map(laneSurvey),

@@ -156,7 +156,7 @@ function messages(names: Names): string {
   const order = `ORDER BY ${earliest('r')}`;
   return `
 SELECT ${idText('o.[Id]')} AS [id], o.[MessageType] AS [message_type], o.[Headers] AS [headers],
-  o.[CorrelationId] AS [correlation_id], r.[PartitionKey] AS [partition_key], r.[Bucket] AS [bucket],
+  o.[CorrelationId] AS [correlation_id], r.[PartitionKey] AS [partition_key], o.[Tenant] AS [tenant], r.[Bucket] AS [bucket],
   CONVERT(NVARCHAR(20), r.[Sequence]) AS [sequence], o.[RetryCount] AS [retry_count], o.[MaxRetries] AS [max_retries],
   CASE WHEN k.[Id] IS NOT NULL THEN IIF(${behindBlocker}, 1, 0) END AS [blocked], IIF(k.[Missed] <= r.[Sequence], 1, 0) AS [overtakes],
   CASE WHEN SUM(DATALENGTH(o.[Payload]) / 2) OVER (${order} ROWS UNBOUNDED PRECEDING) <= @p4

@@ -11,7 +11,7 @@ import { failedKeyedRows } from './predicates.ts';
 
 /** The columns that the archive copies unchanged. */
 const archived = `[Id], [Destination], [MessageType], [Payload], [Headers], [CorrelationId], [CreatedAtUtc],
-  [NextAttemptAtUtc], [RetryCount], [MaxRetries], [LastError], [PartitionKey], [Sequence]`;
+  [NextAttemptAtUtc], [RetryCount], [MaxRetries], [LastError], [PartitionKey], [Tenant], [Sequence]`;
 
 /** One entry of `@p5`. */
 interface Outcome {

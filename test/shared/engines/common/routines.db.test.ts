@@ -148,6 +148,39 @@ describe('an id that belongs to another type or destination', () => {
   );
 });
 
+describe('the header relaybox-tenant', () => {
+  const of = (tenant: unknown, others = {}) => ({
+    headers: JSON.stringify({ 'relaybox-tenant': tenant, ...others }),
+  });
+
+  it('becomes the tenant, and is not stored as a header', async () => {
+    for (const fields of [of('Müller & Söhne', { tenant: 'own' }), of('a'), of(null)]) await add(fields);
+    expect((await db.rows('outbox')).map(({ tenant, headers }) => [tenant, headers])).toEqual([
+      ['Müller & Söhne', { tenant: 'own' }],
+      ['a', null],
+      [null, null],
+    ]);
+  });
+
+  it("stores another tenant's id once as Failed, and skips a repeat with or without the tenant", async () => {
+    const id = newId();
+    for (const tenant of ['a', 'a', null, 'A', 'b', 'b']) await add({ id, ...of(tenant) });
+    const last_error = expect.stringContaining(`its id ${id} belongs to another tenant.`);
+    expect(await db.rows('outbox')).toMatchObject([
+      { id, tenant: 'a', state: 0 },
+      { tenant: 'A', state: 3, last_error },
+      { tenant: 'b', state: 3, last_error },
+    ]);
+  });
+
+  it.each([7, '', 't'.repeat(201), 'a ', '\u00a0a', 'a\u0007b', 'undefined', 'a:[object Object]'])(
+    'raises for a tenant that outbox.add refuses (%#)',
+    async (tenant) => {
+      await expect(add(of(tenant))).rejects.toThrow('relaybox_add: the header relaybox-tenant must be');
+    },
+  );
+});
+
 it('schedules a message', async () => {
   await add({ delay_seconds: 3_600 });
   await add({ send_at: new Date(Date.now() + 3_600_000).toJSON() });
@@ -167,6 +200,7 @@ it.each<[string, unknown, object?]>([
   ['partition_key', 'k'.repeat(201)],
   ['correlation_id', ''],
   ['headers', '[]'],
+  ['headers', '1'],
   ['headers', '{"n":1}'],
   ['headers', '{"Relaybox-Id":"x"}'],
   ['delay_seconds', -1],

@@ -17,6 +17,24 @@ ALTER TABLE {{outbox}}
 ALTER TABLE {{outbox_archive}}
   ADD COLUMN IF NOT EXISTS tenant varchar(200) NULL;
 
+-- step: producers
+-- Each producer that may read what an id belongs to may also read whose it is. A role that only reads gets nothing.
+DO $relaybox$
+DECLARE
+  outbox constant regclass := '{{outbox_literal}}';
+  producer regrole;
+BEGIN
+  FOR producer IN
+    SELECT DISTINCT grantee FROM pg_attribute CROSS JOIN aclexplode(attacl)
+    WHERE attrelid = outbox AND attname = 'message_type' AND privilege_type = 'SELECT' AND grantee <> 0
+  LOOP
+    CONTINUE WHEN NOT has_any_column_privilege(producer, outbox, 'INSERT');
+    EXECUTE format('GRANT SELECT (tenant) ON TABLE %s TO %s', outbox, producer);
+  END LOOP;
+END $relaybox$;
+
+-- step: relaybox_add, routine 812e2c08
+
 -- step: tenants
 -- A tenant of a type that is held or capped. No producer writes here. `running_ids` and `running_tokens` are the leases
 -- that were last admitted under the cap. Only those that still last count, so a completion writes nothing here.

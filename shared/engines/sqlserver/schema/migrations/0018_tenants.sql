@@ -13,6 +13,8 @@ IF COL_LENGTH({{outbox_literal}}, N'Tenant') IS NULL ALTER TABLE {{outbox}} ADD 
 -- step: archive tenant
 IF COL_LENGTH({{outbox_archive_literal}}, N'Tenant') IS NULL ALTER TABLE {{outbox_archive}} ADD [Tenant] NVARCHAR(200) COLLATE {{binary}} NULL;
 
+-- step: relaybox_add, routine f63b1e4a
+
 -- step: tenants
 -- A tenant of a type that is held or capped. No producer writes here. Running lists the leases that were last admitted
 -- under the cap, as JSON. Only those that still last count, so a completion writes nothing here.
