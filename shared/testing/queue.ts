@@ -21,11 +21,12 @@ export class Queues {
 
   /** The result's `delivery` follows the message. */
   send(target: Target, message: Message, event: SQSEvent): { readonly delivery: Delivery } {
-    const { id, messageType, payload } = message;
+    const { id, messageType, payload, tenant } = message;
     const delivery: Delivery = {
       id,
       messageType,
       payload,
+      ...(tenant !== undefined && { tenant }),
       outcome: 'waiting',
       reason: undefined,
       stack: undefined,
