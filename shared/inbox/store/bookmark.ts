@@ -18,7 +18,7 @@ export class Bookmark {
   #claimed = 0;
   #usedSince: number | undefined;
 
-  /** Runs a claim from the bookmark or from the head. `claim` returns its rows in sequence order. */
+  /** Runs a claim from the bookmark or from the head. */
   async claim<Found extends { readonly rows: readonly DriverRow[] }>(
     claim: (from?: string) => Promise<Found>,
   ): Promise<Found> {
@@ -29,8 +29,9 @@ export class Bookmark {
       found = await claim();
       this.#usedSince = undefined;
     }
-    const [first] = found.rows;
-    if (first) this.#lowest = [...this.#lowest, Number(first['sequence'])].slice(-TRAIL);
+    const sequences = found.rows.map((row) => Number(row['sequence']));
+    const lowest = sequences.reduce((a, b) => Math.min(a, b), Infinity);
+    if (sequences.length > 0) this.#lowest = [...this.#lowest, lowest].slice(-TRAIL);
     this.#claimed += found.rows.length;
     return found;
   }

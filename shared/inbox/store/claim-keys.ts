@@ -3,11 +3,22 @@ import type { DriverRow } from '../../core/values.ts';
 import type { KeyLease } from './keys.ts';
 import type { SettleStatements } from './settle.ts';
 import type { ClaimQuery, Taken } from './taken.ts';
+import { sharesLeft } from './tenants/shares.ts';
 
 /** A key that a claim has leased. */
 export interface LeasedKey extends KeyLease {
   /** Its last holder could not see its head, which may be of another type, or missing. */
   readonly unknownHead?: boolean;
+}
+
+/** What a search for due keys has found. */
+export interface KeyLeases {
+  /** With `shares`, they come in the order of those. */
+  readonly leased: readonly LeasedKey[];
+  /** A few of the keys that another transaction has locked. */
+  readonly skipped: readonly KeyLease[];
+  /** The query has no `shares`, and one of the lane's keys has a tenant. Nothing is leased then. */
+  readonly hasTenants?: boolean;
 }
 
 /**
@@ -16,11 +27,14 @@ export interface LeasedKey extends KeyLease {
  * messages costs each one an attempt.
  */
 export interface KeyStatements extends Pick<SettleStatements, 'writeUnderKeys'> {
-  /** Leases due keys, and skips those that another transaction has locked. `skipped` names a few of them. */
-  leaseKeys(query: ClaimQuery): Promise<{ leased: readonly LeasedKey[]; skipped: readonly KeyLease[] }>;
+  /** Leases due keys, and skips those that another transaction has locked. */
+  leaseKeys(query: ClaimQuery): Promise<KeyLeases>;
   /** Waits for a key's lock, and leases the key if it is still due. Returns nothing once `waitMs` have passed. */
   leaseLockedKey(query: ClaimQuery, key: KeyLease, waitMs: number): Promise<readonly LeasedKey[]>;
-  /** Claims the heads of leased keys. It skips a locked head. A head takes its key's token and expiry. */
+  /**
+   * Claims the heads of leased keys, which take their keys' tokens and expiries. It skips a head that is locked, or whose
+   * tenant is held. With `shares`, it goes by the order of the keys.
+   */
   claimHeads(query: ClaimQuery, keys: readonly KeyLease[]): Promise<readonly DriverRow[]>;
 }
 
@@ -63,7 +77,10 @@ export class KeyClaimer {
     let stuck = 0;
     for (let rest = taken.rest(request); rest; rest = taken.rest(request)) {
       const limit = stuck > 0 ? 2 * stuck + rest.limit : Math.min(rest.limit, this.#step);
-      const { leased, skipped } = await this.#engine.leaseKeys({ ...rest, limit });
+      const left = request.shares && sharesLeft(request.shares, taken.rows.slice(before));
+      const shares = left?.map((share) => ({ ...share, places: 2 * stuck + share.places }));
+      const { leased, skipped, hasTenants } = await this.#engine.leaseKeys({ ...rest, limit, shares });
+      if (hasTenants) taken.metTenant = true;
       if (skipped.length > 0) this.#skipped = skipped;
       const nowDue = await this.#claimHeads({ ...rest, limit: Math.min(limit, rest.limit) }, leased, taken);
       if (taken.alone || (nowDue && taken.rows.length > 0)) {

@@ -1,5 +1,6 @@
 import { type DriverRow, isTrue } from '../../core/values.ts';
 import type { ClaimRequest, ClaimResult } from './store.ts';
+import type { Share } from './tenants/statements.ts';
 
 /** A claim as an engine's statement receives it. */
 export interface ClaimQuery extends ClaimRequest {
@@ -9,6 +10,16 @@ export interface ClaimQuery extends ClaimRequest {
   readonly from?: string | undefined;
   /** Claims although the type is unavailable. */
   readonly probing?: boolean;
+  /**
+   * Takes these tenants' entries, one share after the other, until the claim is full. The rows come in that order, and each
+   * share has its own `readyFirst` and `from`. A held tenant's share is left out.
+   */
+  readonly shares?: readonly Share[] | undefined;
+}
+
+/** True if more than half of the rows are polls and retries. A delayed job goes first only once, so it does not count. */
+export function mostlyRepeats(rows: readonly DriverRow[]): boolean {
+  return rows.filter((row) => isTrue(row['waited']) && row['last_error'] != null).length * 2 > rows.length;
 }
 
 /** What a claim has leased so far. Each statement commits by itself, so this must outlive one that fails. */
@@ -21,6 +32,8 @@ export class Taken {
   probe: ClaimResult['probe'];
   /** The claim ended without looking at everything that is due. */
   early = false;
+  /** A statement has met an entry with a tenant. */
+  metTenant = false;
   bytes = 0;
 
   /** The only row must have nothing beside it. */
@@ -34,8 +47,10 @@ export class Taken {
   }
 
   add(rows: readonly DriverRow[]): void {
-    this.rows = this.rows.concat(rows);
-    for (const row of rows) this.bytes += Number(row['bytes']);
+    const leased = rows.filter((row) => !isTrue(row['has_tenants']));
+    this.metTenant ||= leased.length < rows.length || leased.some((row) => row['tenant'] != null);
+    this.rows = this.rows.concat(leased);
+    for (const row of leased) this.bytes += Number(row['bytes']);
   }
 
   noteDue(types: readonly string[]): void {

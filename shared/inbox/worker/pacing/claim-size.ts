@@ -12,6 +12,8 @@ import type { Durations } from './durations.ts';
 const START_WITHIN_MS = 10_000;
 /** The same if other types share the slots, because they wait until all of a claim has started. */
 const SHARED_WITHIN_MS = 1_000;
+/** The same among tenants, because one that comes later waits until all of a claim has started. */
+const TENANTS_WITHIN_MS = 100;
 /**
  * A claim takes at most this many tasks for each transaction that has ended in this invocation. Fast messages end first, so
  * an early average is too low, and would lead to a claim that is too large.
@@ -30,6 +32,8 @@ export interface Capacity {
   readonly durations: Pick<Durations, 'averageMs' | 'seen'>;
   /** Other types use the same slots. */
   readonly shared: boolean;
+  /** The type has had a message with a tenant. */
+  readonly hasTenants?: boolean | undefined;
   /** For how long the claimed messages could still start. */
   readonly leftMs: number;
 }
@@ -95,7 +99,8 @@ function soon({ rate }: Policy, capacity: Capacity): number {
 }
 
 /** How many tasks the slots would start within `withinMs`, and before the time is up. */
-function startable({ slots, durations, leftMs }: Capacity, withinMs: number): number {
-  const inTime = (slots.size * Math.min(withinMs, leftMs)) / Math.max(durations.averageMs, 0.001);
+function startable({ slots, durations, leftMs, hasTenants }: Capacity, withinMs: number): number {
+  const ms = Math.min(withinMs, leftMs, hasTenants ? TENANTS_WITHIN_MS : Infinity);
+  const inTime = (slots.size * ms) / Math.max(durations.averageMs, 0.001);
   return Math.min(Math.floor(inTime), durations.seen * GROWTH);
 }

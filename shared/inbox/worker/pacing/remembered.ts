@@ -1,4 +1,5 @@
 import type { Share } from './share.ts';
+import type { SlowTenants } from './slow-tenants.ts';
 
 /** What a function remembers about a type from one invocation to the next. */
 export interface Remembered {
@@ -9,8 +10,11 @@ export interface Remembered {
   typicalMs?: number;
   share?: Share;
   /**
-   * Set after a task was cut short: the order in which the next claim finds it first, so that it gets an invocation's
-   * full time.
+   * Set after a task was cut short: the order in which the next claim finds it first, and its tenant. It then gets an
+   * invocation's full time.
    */
-  readyFirst?: boolean;
+  cutShort?: { readonly readyFirst: boolean; readonly tenant: string | null };
+  /** Set once a claimed message has had a tenant. */
+  hasTenants?: true;
+  slowTenants?: SlowTenants;
 }
