@@ -40,11 +40,11 @@ it('docs/tables.md has the code of each state', () => {
   expect(Object.fromEntries(listed)).toEqual(State);
 });
 
-it.each(BOXES)("the %s's public columns are the .NET package's", async (name) => {
+it.each(BOXES)("the %s's public columns are the .NET package's and the tenant", async (name) => {
   const listed = rowsOf('Column').filter(([, where]) => where === name || where === 'both');
   const told = Object.fromEntries(listed.map(([column, , type]) => [column, type]));
 
-  expect(told).toEqual(await columnsOf(`public.${name}_messages`));
+  expect(told).toEqual({ ...(await columnsOf(`public.${name}_messages`)), tenant: expect.any(String) });
   expect(await columnsOf(`relaybox.${name}_messages`)).toMatchObject(told);
 });
 

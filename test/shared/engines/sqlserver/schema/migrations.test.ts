@@ -16,7 +16,7 @@ const usual = migrationSql(sqlServerNames());
 describe('migrations for SQL Server', () => {
   it('render with any names, quoted where they are names and escaped where they are texts', () => {
     // `relaybox_add` has that word in its list of the texts that are no tenant.
-    expect(printed).not.toMatch(/\{\{|\}\}|undefined(?!', N'null')/);
+    expect(printed).not.toMatch(/\{\{|\}\}|undefined(?!'+, N'+null')/);
     expect(printed).toContain(`CREATE TABLE [my "app"].[o'brien] (`);
     expect(printed).toContain(`OBJECT_ID(N'[my "app"].[o''brien]')`);
     for (const batch of printed.split(/^GO$/m)) {
