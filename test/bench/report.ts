@@ -21,6 +21,11 @@ export const GRAPHILE = 'graphile-worker, writes once';
 export const GRAPHILE_TUNED = 'graphile-worker, writes once, tuned';
 export const GRAPHILE_TWICE = 'graphile-worker, can write twice';
 export const SINGLE = 'Single messages';
+export const WITH_TENANTS = {
+  single: 'Single jobs of 100 tenants',
+  batch: 'Batches of 100 tenants',
+} as const;
+export const NO_TENANTS = 'The same, without tenants';
 /** The stages that a backlog passes in the default stack. */
 export const ROUTE = { relay: 'Relay', ingest: 'Ingest', handler: 'Handler' } as const;
 
@@ -162,6 +167,18 @@ export interface Latency {
   readonly p99Ms: number;
 }
 
+/** How long a quiet tenant's jobs wait for their start, beside a backlog. */
+export interface QuietWaitRow {
+  readonly busyTenants: number;
+  readonly name: string;
+  readonly p50Ms: number;
+  readonly p95Ms: number;
+  /** A longer wait is not measured, and counts as this long. */
+  readonly maxWaitMs: number;
+  /** The backlog's jobs that started each second. */
+  readonly perSecond: number;
+}
+
 export interface Report {
   /** The size of the run, the machine, the versions and the speed of the simulated network. */
   readonly setup: string;
@@ -174,6 +191,7 @@ export interface Report {
   readonly coldStarts: readonly ColdRow[];
   readonly orms: readonly OrmRow[];
   readonly latencies: readonly Latency[];
+  readonly quietWaits: readonly QuietWaitRow[];
   readonly races: readonly RaceRow[];
   readonly stages: readonly StageRow[];
   /** Undefined unless the everyday scenario ran. */
@@ -186,4 +204,8 @@ export interface Report {
 /** Three significant digits: the fourth is noise. */
 export function shown(value: number, digits = 3): string {
   return value.toLocaleString('en-US', { maximumSignificantDigits: digits });
+}
+
+export function shownWait(ms: number, maxWaitMs: number): string {
+  return ms < maxWaitMs ? `${shown(ms, 2)} ms` : `over ${shown(maxWaitMs / 1000)} s`;
 }

@@ -7,6 +7,7 @@ import type {
   ColdRow,
   Latency,
   OrmRow,
+  QuietWaitRow,
   RaceRow,
   ScheduleRow,
   Speed,
@@ -69,6 +70,8 @@ export interface Bench {
   orm(row: OrmRow): void;
   /** Adds a row to a table of latencies on hosts, with the median and the 99th percentile of its samples. */
   latency(table: Latency['table'], name: string, network: string, samplesMs: readonly number[]): void;
+  /** Adds a row to the table of a quiet tenant's waits. */
+  quietWait(row: QuietWaitRow): void;
   /** Records a figure with its regression limit. A figure beyond it fails the run. */
   limit(name: string, value: number, is: 'at least' | 'at most', limit: number): void;
 }
@@ -109,9 +112,13 @@ export function median(samples: readonly number[]): number {
   return ((sorted[Math.floor(middle)] ?? Number.NaN) + (sorted[Math.ceil(middle)] ?? Number.NaN)) / 2;
 }
 
-/** The smallest sample that 99% of the samples do not exceed. */
+/** The smallest sample that this percentage of the samples do not exceed. */
+export function percentile(samples: readonly number[], percent: number): number {
+  return samples.toSorted((a, b) => a - b)[Math.ceil((samples.length * percent) / 100) - 1] ?? Number.NaN;
+}
+
 export function p99(samples: readonly number[]): number {
-  return samples.toSorted((a, b) => a - b)[Math.ceil(samples.length * 0.99) - 1] ?? Number.NaN;
+  return percentile(samples, 99);
 }
 
 /** The median of the round-by-round ratios, so that one bad round does not decide. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { GRAPHILE, GRAPHILE_TUNED, GRAPHILE_TWICE, PG_BOSS, type RaceRow, SINGLE } from './report.ts';
-import { headlines, memoryTable, routeTable } from './write-docs.ts';
+import { headlines, memoryTable, quietWaitTable, routeTable } from './write-docs.ts';
 
 type Measured = readonly [name: string, perSecond: number, cpuMs: number];
 
@@ -58,4 +58,16 @@ test('the route gives a handler the CPU time of the table of backlogs, and keeps
   const table = routeTable([handler, { ...handler, name: 'Handler, with keys' }], races);
   expect(table).toContain('| Handler | 1 | 2.0 | 580 |');
   expect(table.at(-1)).toMatch(/sends keys, and the handler .* about 360 .* Without keys .* about 580 /);
+});
+
+test('a wait that the run cut off is shown as a bound, and not as a time', () => {
+  const row = {
+    busyTenants: 80,
+    name: 'DBOS',
+    p50Ms: 1_234,
+    p95Ms: 5_000,
+    maxWaitMs: 5_000,
+    perSecond: 44.5,
+  };
+  expect(quietWaitTable([row]).at(-1)).toBe('| 80 | DBOS | 1,200 ms | over 5 s | 45 |');
 });

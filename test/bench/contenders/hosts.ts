@@ -40,7 +40,7 @@ async function stage(bench: Bench, network: NetworkName, { empty = false } = {})
   await watchEffects(bench, admin, ended);
 
   function start(name: HostName, environment: NodeJS.ProcessEnv, commit: Commit): Host {
-    startProcess(bench, name, environment, ({ n, atMs }) => events.emit(`started ${n}`, atMs));
+    startHost(bench, name, environment, ({ n, atMs }) => events.emit(`started ${n}`, atMs));
     let messages = 0;
     async function until(event: 'started' | 'ended', lengthMs?: number): Promise<number> {
       const n = messages++;
@@ -75,12 +75,13 @@ async function watchEffects(bench: Bench, admin: pg.Pool, committed: (row: Arriv
     LISTEN effects`);
 }
 
-function startProcess(
+/** Starts a host of `programs/host.ts`. Returns a function that ends it before the scenario does. */
+export function startHost(
   bench: Bench,
   name: HostName,
   environment: NodeJS.ProcessEnv,
   started: (job: Arrival) => void,
-): void {
+): () => Promise<unknown> {
   const host = fork(new URL('../programs/host.ts', import.meta.url), [name], {
     env: { ...process.env, ...environment },
     stdio: ['ignore', process.stderr, process.stderr, 'ipc'],
@@ -91,6 +92,10 @@ function startProcess(
     if (host.connected) host.disconnect();
     return exited;
   });
+  return () => {
+    host.kill('SIGKILL');
+    return exited;
+  };
 }
 
 /** From `inbox.add` to an `inboxHandler`. */
@@ -143,7 +148,7 @@ export async function toGraphileWorker(
   const { url, admin, start } = await stage(bench, network, { empty: true });
   await runMigrations({ connectionString: url, ...QUIET });
   await createSeen(admin);
-  const commit = inTransaction(poolFor(bench, url), (client, body) =>
+  const commit = inTransaction(poolFor(bench, url), (client, body: Job) =>
     client.query("SELECT FROM graphile_worker.add_job('orders', $1::json)", [body]),
   );
   return start(`graphile-worker, ${guarantee}`, { RELAYBOX_DATABASE_URL: url }, commit);
@@ -153,13 +158,17 @@ export async function toPgBoss(bench: Bench, network: NetworkName): Promise<Host
   const { url, start } = await stage(bench, network, { empty: true });
   const boss = await startPgBoss(bench, url, 1);
   await boss.createQueue('orders', { partition: true, notify: true });
-  const commit = inTransaction(poolFor(bench, url), (client, body) =>
+  const commit = inTransaction(poolFor(bench, url), (client, body: Job) =>
     boss.send('orders', body, { db: { executeSql: (text, values) => client.query(text, values) } }),
   );
   return start('pg-boss', { RELAYBOX_DATABASE_URL: url }, commit);
 }
 
-function inTransaction(pool: pg.Pool, add: (client: pg.PoolClient, body: Job) => Promise<unknown>): Commit {
+/** The function that it returns resolves to the time just before the COMMIT. */
+export function inTransaction<Body>(
+  pool: pg.Pool,
+  add: (client: pg.PoolClient, body: Body) => Promise<unknown>,
+): (body: Body) => Promise<number> {
   return async (body) => {
     const client = await pool.connect();
     try {
