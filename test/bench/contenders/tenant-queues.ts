@@ -26,7 +26,7 @@ export interface TenantQueue {
   commit(jobs: readonly TenantJob[]): Promise<number>;
 }
 
-export async function relayboxQueue(bench: Bench): Promise<TenantQueue> {
+export async function relayboxQueue(bench: Bench, host: HostName): Promise<TenantQueue> {
   const direct = await bench.database();
   const environment = { RELAYBOX_DATABASE_URL: bench.network.to(direct), RELAYBOX_NOTIFY: 'true' };
   const settings = readSettings(environment);
@@ -39,7 +39,7 @@ export async function relayboxQueue(bench: Bench): Promise<TenantQueue> {
       },
       { settings },
     );
-  return { admin: poolFor(bench, direct), host: 'handler', environment, commit };
+  return { admin: poolFor(bench, direct), host, environment, commit };
 }
 
 /** Each tenant is a group. */

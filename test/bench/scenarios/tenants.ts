@@ -43,16 +43,20 @@ async function besideBusyTenants(bench: Bench, busyTenants: number): Promise<voi
 
   const beside = busyTenants === 1 ? 'beside one busy tenant' : `beside ${busyTenants} busy tenants`;
   say(`  A quiet tenant's wait ${beside}`);
-  const ours = await medianWait('Relaybox', await relayboxQueue(bench));
+  const ours = {
+    'by default': await medianWait('Relaybox', await relayboxQueue(bench, 'handler')),
+    'with a cap': await medianWait(
+      'Relaybox, with `maxPerTenant: 1`',
+      await relayboxQueue(bench, 'handler, one slot for a tenant'),
+    ),
+  };
   const theirs: number[] = [];
   for (const [name, queueOf] of Object.entries(PEERS))
     theirs.push(await medianWait(name, await queueOf(bench)));
-  bench.limit(
-    `A quiet tenant's median wait ${beside}, against the best peer`,
-    ours / Math.min(...theirs),
-    'at most',
-    0.5,
-  );
+  for (const [how, waitMs] of Object.entries(ours)) {
+    const name = `A quiet tenant's median wait ${beside}, ${how}, against the best peer`;
+    bench.limit(name, waitMs / Math.min(...theirs), 'at most', 0.5);
+  }
 }
 
 async function costOfTurns(bench: Bench, kind: keyof typeof WITH_TENANTS, count: number): Promise<void> {
