@@ -12,7 +12,7 @@ import type { ScriptSyntax } from '../migrations/read/script.ts';
 export interface Dialect {
   readonly engine: Pick<Engine<unknown>, 'name' | 'connect'>;
   readonly names: Readonly<
-    Record<'outbox' | 'inbox' | 'keys' | 'lanes' | 'inboxLanes' | 'leases' | 'receipts', string>
+    Record<'outbox' | 'inbox' | 'keys' | 'lanes' | 'inboxLanes' | 'tenants' | 'leases' | 'receipts', string>
   >;
   connect(url: string): {
     query(text: string, values?: unknown[]): Promise<readonly DriverRow[]>;
