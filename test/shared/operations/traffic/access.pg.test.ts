@@ -98,9 +98,10 @@ test('a trace works before the migration', async () => {
 });
 
 test.each([
-  ['ALL TABLES', [/new table .*relaybox_traffic.* and the new columns/]],
-  ['TABLE inbox_messages', [/carry the new columns/]],
-  ['TABLE outbox_messages', undefined],
+  ['ALL TABLES', [/new table .*relaybox_traffic.* new table .*inbox_tenants.* and the new columns/]],
+  ['TABLE inbox_messages', [/carry the new columns of \S+inbox_messages"?\. /]],
+  ['TABLE deals, outbox_messages', [/carry the new columns of \S+outbox_messages"?\. /]],
+  ['TABLE deals', undefined],
 ])('migrate says what a publication FOR %s will carry, in a check too', async (tables, expected) => {
   const { admin } = await deployed(`${BEFORE_THE_MIGRATION} CREATE PUBLICATION copy FOR ${tables}`);
   for (const dryRun of [true, false])

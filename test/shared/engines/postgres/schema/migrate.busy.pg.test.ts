@@ -8,6 +8,9 @@ import { tablesAreInUse } from '../../../../../shared/engines/postgres/schema/in
 import { migrationSteps } from '../../../../../shared/engines/postgres/schema/migration-steps.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
 
+/** The later steps that read rows. They stay recorded. */
+const INDEX_STEPS = ['inbox jobs', 'inbox broken', 'inbox turns', 'keys turns'];
+
 async function beforeTheUpgrade(change = '') {
   const { pool, url, drop } = await createMigratedDatabase();
   const admin = postgresAdmin.connect({ url }, {}, {});
@@ -17,7 +20,7 @@ async function beforeTheUpgrade(change = '') {
     await admin.end();
     await drop();
   });
-  await pool.query(`DROP TABLE relaybox_traffic; DELETE FROM relaybox_schema_version WHERE version >= 15 AND step NOT IN ('inbox jobs', 'inbox broken');
+  await pool.query(`DROP TABLE relaybox_traffic; DELETE FROM relaybox_schema_version WHERE version >= 15 AND step NOT IN ('${INDEX_STEPS.join("', '")}');
     ALTER TABLE inbox_messages DROP attempt_due_at_utc, DROP attempt_started_at_utc, DROP timed_replays; ${change}`);
   return { pool, admin, reader };
 }
@@ -31,7 +34,7 @@ describe('with 60 million rows', () => {
     await expect(admin.migrate({ maxRows: 50_000_000 })).rejects.toThrow(ADVICE);
     expect((await admin.migrate({})).applied).toEqual(
       migrationSteps(postgresNames())
-        .filter(({ version, name }) => version >= 15 && !['inbox jobs', 'inbox broken'].includes(name))
+        .filter(({ version, name }) => version >= 15 && !INDEX_STEPS.includes(name))
         .map(stepKey),
     );
   });
