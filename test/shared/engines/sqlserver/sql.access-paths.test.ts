@@ -94,8 +94,9 @@ describe('a statement for SQL Server', () => {
     for (const { by, table, alias, hint, rest } of all()) {
       // A lane's leases are few, and their key is the only index.
       if (!hint.includes('READPAST') || table === names.leases) continue;
-      // By the clustered index on purpose: a page of keys in their own order, and the row at a given place.
+      // By the clustered index on purpose: a page of keys or tenants in their own order, and the row at a given place.
       if (rest.includes(`ORDER BY ${alias}.[KeyDigest]`) || rest.includes('= k.[HeadSequence]')) continue;
+      if (rest.includes(`ORDER BY ${alias}.[LaneDigest], ${alias}.[Tenant]`)) continue;
       // A list for a person, planned anew for what was asked.
       if (statements.some(({ text }) => text.includes(rest) && text.endsWith('OPTION (RECOMPILE)'))) continue;
       seen++;

@@ -157,3 +157,10 @@ test("testTools replaces and cancels a typed job, whose key takes the place of i
 test("an application's own store gets no jobKey", () => {
   expect(() => toInboxRow(job, { headers: {} }, '', true)).toThrow('your own store cannot replace a job');
 });
+
+test("an application's own store gets no tenant", () => {
+  const toRow = (tenant?: string) =>
+    toInboxRow({ messageType: 't', payload: 1, tenant }, { headers: {} }, '', true);
+  expect(() => toRow('a')).toThrow('your own store gives tenants no turns');
+  expect(toRow()).not.toHaveProperty('tenant');
+});

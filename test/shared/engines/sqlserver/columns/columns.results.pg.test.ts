@@ -47,6 +47,7 @@ const differences: readonly { calls: RegExp; postgres?: string[]; sqlServer?: st
     postgres: ['consumer', 'partition_key', 'source'],
     sqlServer: ['key'],
   },
+  { calls: /^repairs\.tenants/, postgres: ['consumer', 'message_type'], sqlServer: ['lane'] },
 ];
 
 const db = await createMigratedDatabase();

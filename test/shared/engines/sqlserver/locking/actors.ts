@@ -4,7 +4,7 @@ import type { Actor } from './rules.ts';
 
 const claims = /^(?:due|lease|read|claim|seconds|hold|park|survey|sample|probe$|second consumer)/;
 const operators =
-  /^(?:status|failed|list|find$|groups|pause|show|trace|requeue|replay|discard|erase|purge|doctor|health|orphans|keys|traffic|normalise)/;
+  /^(?:status|failed|list|find$|groups|pause|show|trace|requeue|replay|discard|erase|purge|doctor|health|orphans|keys|tenants|traffic|normalise)/;
 
 /** Groups recorded batches into transactions, and drops those that repeat an earlier one's locks. */
 export function actorsOf(sent: readonly Sent[], schema: Schema): Actor[] {

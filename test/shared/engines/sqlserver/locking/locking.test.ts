@@ -28,7 +28,7 @@ const migrations = migrationSql(names);
 const actors = actorsOf(sent, { names, migrations });
 
 /** `find`, `erase` and `replay` are not among these, because they must not pass over a row. */
-const REPORTS = /^(?:status|health|doctor|failed|groups|list|show|trace|traffic|orphans|keys|cycle)/;
+const REPORTS = /^(?:status|health|doctor|failed|groups|list|show|trace|traffic|orphans|keys|tenants|cycle)/;
 const reports = (await allStatements([])).filter(({ by }) => REPORTS.test(by));
 const waitsOf = (batches: typeof reports) => actorsOf(batches, { names, migrations }).flatMap(waitsForJobs);
 
