@@ -1,7 +1,7 @@
 import type pg from 'pg';
 import { afterAll, expect, test } from 'vitest';
-import { postgresOutbox } from '../../../shared/engines/postgres/index.ts';
-import { createMigratedDatabase } from '../../support/migrated.ts';
+import { postgresOutbox } from '../../shared/engines/postgres/index.ts';
+import { createMigratedDatabase } from '../support/migrated.ts';
 
 const outbox = postgresOutbox({ schema: 'relaybox' });
 
