@@ -84,7 +84,7 @@ CREATE INDEX CONCURRENTLY IF NOT EXISTS {{keys_index_turns}} ON {{schema}}.inbox
   (consumer, head_type, COALESCE(hashtextextended(tenant::text, 0::bigint), '-9223372036854775808'::bigint), COALESCE(next_attempt_at_utc, '-infinity'::timestamp with time zone), head_sequence)
   WHERE NOT blocked AND COALESCE(hashtextextended(tenant::text, 0::bigint), '-9223372036854775808'::bigint) IS NOT NULL;
 
--- step: relaybox_inbox_add, routine 115ac1f6
+-- step: relaybox_inbox_add, routine 752c29cd
 -- The add comes before the save, because it refuses the requests of 0.19.0, for which the previous save made room.
 
 -- step: relaybox_schedule_save, routine 6dbdfc12
