@@ -74,7 +74,8 @@ test('advance ages the messages that have a tenant, and no others', async () => 
   await add(job('a'), job());
   await runAfter('3d', inboxHandler({ messageType: 'sync' }, note));
   const days = seen.map(
-    ({ tenant, createdAt }) => `${tenant} ${Math.abs(Math.round((Date.now() - Date.parse(createdAt)) / 86_400_000))}`,
+    ({ tenant, createdAt }) =>
+      `${tenant} ${Math.abs(Math.round((Date.now() - Date.parse(createdAt)) / 86_400_000))}`,
   );
   expect(days.sort()).toEqual(['a 3', 'undefined 0']);
 });

@@ -55,7 +55,7 @@ test('the expectations cover every table, sequence, index, column and key that t
     UNION SELECT domain_name FROM information_schema.domains WHERE domain_schema = 'public'
     UNION SELECT conname FROM pg_constraint WHERE connamespace = 'public'::regnamespace AND conrelid <> 0 AND contype <> 'n'
     UNION SELECT table_name || '.' || column_name FROM information_schema.columns
-    WHERE table_schema = 'public' AND (table_name NOT LIKE '%archive' OR column_name IN ('parked', 'blocks_key', 'erased_at_utc'))`);
+    WHERE table_schema = 'public' AND (table_name NOT LIKE '%archive' OR column_name IN ('parked', 'blocks_key', 'erased_at_utc', 'tenant'))`);
   const expected = expectedSchema(names, false).flatMap(({ name, columns, key }) => [
     name,
     ...(key ? [`${name}_pkey`] : []),

@@ -111,7 +111,7 @@ describe('triggers', () => {
     ['keeps JSON', trigger("INSERT INTO notes VALUES (jsonb_build_object('new', to_jsonb(NEW.*)))")],
     ['compares rows', trigger('IF NEW.* IS DISTINCT FROM OLD.* THEN RETURN coalesce(NEW, OLD); END IF')],
     ['counts rows', trigger('INSERT INTO notes SELECT count(*) FROM added')],
-    ['is on a table that gains no column', trigger(COPY, 'outbox_messages')],
+    ['is on a table that gains no column', trigger(COPY, 'inbox_receipts')],
     ['is disabled', `${trigger(COPY)} ALTER TABLE inbox_messages DISABLE TRIGGER "Keep"`],
   ])('one that %s is neither named nor fired', async (_, change) => {
     const { pool, admin } = await beforeTheUpgrade(change);
