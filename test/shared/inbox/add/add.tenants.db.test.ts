@@ -17,6 +17,8 @@ const inbox = onPostgres
   ? (await import('../../../../shared/engines/postgres/index.ts')).postgresInbox()
   : (await import('../../../../shared/engines/sqlserver/index.ts')).sqlServerInbox();
 const { ask } = operatingOn(db);
+if (!onPostgres)
+  await db.sql({ postgres: '', sqlserver: 'ALTER DATABASE CURRENT SET ALLOW_SNAPSHOT_ISOLATION ON' });
 
 const key = { messageType: 'sync', jobKey: 'k' };
 const plain = (tenant?: string, more = {}) => ({ messageType: 'sync', payload: 1, tenant, ...more });
@@ -138,8 +140,6 @@ describe.each(pairs)("beside one tenant's %s, another's %s", (first, second) => 
     'that was %s since its snapshot, acts as in a fresh request or throws 40001',
     async (_, existed, change, fresh) => {
       if (existed) await add(kinds[first]('a'));
-      else if (!onPostgres)
-        await db.sql({ postgres: '', sqlserver: 'ALTER DATABASE CURRENT SET ALLOW_SNAPSHOT_ISOLATION ON' });
       const { tx } = await begin();
       const snapshot = `SET TRANSACTION ISOLATION LEVEL ${onPostgres ? 'REPEATABLE READ' : 'SNAPSHOT'}; SELECT count(*) FROM ${db.tables.effects}`;
       await (onPostgres ? tx.query(snapshot) : tx.request().batch(snapshot));
