@@ -20,8 +20,8 @@ const release = inject('builds').find(({ version }) => version === lastWithOlder
 assert(release);
 const today = await workingTree();
 
-/** Whether the newest migration reads rows on purpose. This one only replaces routines. */
-const READS_ROWS = false;
+/** Whether the newest migration reads rows on purpose. This one builds two indexes. */
+const READS_ROWS = true;
 
 const column = async (pool: pg.Pool, text: string) =>
   (await pool.query({ text, rowMode: 'array' })).rows.flat();
