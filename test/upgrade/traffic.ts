@@ -122,7 +122,7 @@ export class Traffic {
 }
 
 /** Repeats work until the result is called. That rejects if the work did. */
-function repeat(work: () => Promise<unknown>): () => Promise<void> {
+export function repeat(work: () => Promise<unknown>): () => Promise<void> {
   let stopped = false;
   const running = (async () => {
     for (; !stopped; await sleep(20)) await work();
