@@ -8,7 +8,15 @@ import type { Message as Handled } from '../../shared/message/message.ts';
 import type { Process } from './clock.ts';
 import { type SimulatedTx, simulatedEngine } from './database.ts';
 import { forInbox, forOutbox, newMessages, noteCancel, noteCommit } from './messages.ts';
-import { CONSUMED, handlerTimeouts, isBatched, RETRY, rateOf, type Settings } from './settings.ts';
+import {
+  CONSUMED,
+  handlerTimeouts,
+  isBatched,
+  maxPerTenantOf,
+  RETRY,
+  rateOf,
+  type Settings,
+} from './settings.ts';
 import type { Message, World } from './world.ts';
 
 export const SERVICE_FAULTS = ['refuses', 'hangs'] as const;
@@ -18,6 +26,9 @@ export const LATER_SECONDS = 1_000;
 
 /** What a service that throttles asks for. */
 export const HOLD_SECONDS = 3;
+
+/** What a tenant's endpoint asks for. Both outlast an idle instance, so a new one may meet the end of the hold. */
+export const TENANT_HOLD_SECONDS = { once: 200, always: 15 };
 
 /** How a message waits that is not ready. */
 export const NOT_YET = { seconds: 4, maxTimes: 3, reason: 'Still rendering' };
@@ -50,12 +61,20 @@ function handlersOf(world: World, process: Process) {
     if (fault || asked === 'unavailable') throw new Unavailable(message.type);
   }
 
+  function throttleTenant(message: Message, seconds: number): never {
+    if (message.tenant !== undefined) world.emit('tenant throttled', message, seconds);
+    throw new Throttled(seconds, { scope: 'tenant' });
+  }
+
   async function work(message: Message, attempt: number, signal: AbortSignal): Promise<void> {
     const { inHandler } = message;
     await callService(message, inHandler, signal);
     if (inHandler === 'throws') throw new Error('A bug');
     if (inHandler === 'rejected') throw new Rejected('Never');
     if (inHandler === 'asks for a later retry' && attempt === 1) throw new RetryAfter(LATER_SECONDS);
+    if (inHandler === 'always throttles its tenant') throttleTenant(message, TENANT_HOLD_SECONDS.always);
+    if (inHandler === 'throttles its tenant once' && attempt === 1 && !message.received?.lastError)
+      throttleTenant(message, TENANT_HOLD_SECONDS.once);
     // An `sqsConsumer` counts its waits as attempts.
     const waits = message.type === CONSUMED ? attempt - 1 : message.waits;
     if (inHandler === 'never ready' && waits === 1 && attempt === 1)
@@ -92,10 +111,12 @@ function handlersOf(world: World, process: Process) {
     await tx.write(() => noteCommit(world, next, followUp.box));
   }
 
-  const handle: HandlerOf<unknown, SimulatedTx> = async ({ id, attempt, replay }, context) => {
+  const handle: HandlerOf<unknown, SimulatedTx> = async ({ id, attempt, replay, tenant }, context) => {
     const { tx, signal } = context;
     if (process.killed) throw new Error('The process was killed');
     const run = { message: world.message(id), process, signal };
+    if (tenant !== run.message.tenant)
+      world.violate('tenant', `${run.message.name} has the tenant ${tenant}`);
     const stopped = () => world.emit('stopped', run);
     world.log(`handles ${run.message.name}, attempt ${attempt}`, process);
     world.emit('started', run);
@@ -149,11 +170,13 @@ export function handlerFunction(
     ...(settings.hasOnFailed && { onFailed }),
   };
   const engine = simulatedEngine(world, process);
+  const entryOf = (type: string) => ({
+    handle,
+    rate: rateOf(settings, type),
+    maxPerTenant: maxPerTenantOf(settings, type),
+  });
   if (!types.some((type) => isBatched(settings, type)))
-    return inboxHandlerFor(engine)(
-      Object.fromEntries(types.map((type) => [type, { handle, rate: rateOf(settings, type) }])),
-      options,
-    );
+    return inboxHandlerFor(engine)(Object.fromEntries(types.map((type) => [type, entryOf(type)])), options);
   const batching = { messageType: 'mailed', batchSize: settings.mailBatch, onLeaseLost: 'retry' };
   return inboxBatchHandlerFor(engine)(
     { ...options, ...batching, rate: rateOf(settings, 'mailed') },

@@ -6,13 +6,14 @@ import { defaults } from '../../shared/core/defaults.ts';
 import { RESERVE_MS } from '../../shared/inbox/worker/limits/allowance.ts';
 import { STEP_ASIDE_SECONDS } from '../../shared/inbox/worker/limits/throttle.ts';
 import { relayDefaults } from '../../shared/outbox/relay-options.ts';
-import { HOLD_SECONDS, handlerMs, NOT_YET } from './application.ts';
+import { HOLD_SECONDS, handlerMs, NOT_YET, TENANT_HOLD_SECONDS } from './application.ts';
 import { RESTART_MS, WAKE_CALL_MS } from './deployment.ts';
 import { COLD_START_MS } from './lambda.ts';
 import {
   handlerOf,
   handlerTimeouts,
   isBatched,
+  maxPerTenantOf,
   POLL_SECONDS,
   RETRY,
   rateOf,
@@ -28,7 +29,7 @@ const startMs = ({ platform }: Settings) =>
 export const wakeMs = ({ databaseMs }: Settings) => databaseMs + 1_000 + WAKE_CALL_MS;
 
 /** Wakes that make no progress slow down to this. */
-const CALM_MS = 5_000;
+export const CALM_MS = 5_000;
 const SIFT_MS = 60_000;
 
 const longestTimeoutMs = (settings: Settings) => Math.max(...handlerTimeouts(settings)) * 1000;
@@ -72,7 +73,7 @@ export function publishMs(settings: Settings, beside: readonly Message[]): numbe
 }
 
 /** For a message at the head of its key. At worst, every message of its function is handled first, one at a time. */
-export function handleMs(settings: Settings, { type }: Message, all: readonly Message[]): number {
+export function handleMs(settings: Settings, { type, tenant }: Message, all: readonly Message[]): number {
   const beside = all.filter((other) => handlerOf(other.type) === handlerOf(type));
   const count = (...kinds: Message['inHandler'][]) =>
     beside.filter(({ inHandler }) => kinds.includes(inHandler)).length;
@@ -82,15 +83,20 @@ export function handleMs(settings: Settings, { type }: Message, all: readonly Me
     return sum + runs * (handlerMs(other, settings) + 12 * settings.databaseMs);
   }, 0);
   // Poison can look like an outage. Probes take the newest, a middle and the oldest message in turn.
-  const poison = beside.filter((other) => other.type === type && looksLikeOutage(other, 'inbox')).length;
+  const poison = beside.filter((other) => other.type === type && stopsItsType(other)).length;
   const probeMs = defaults.breakerMaxSeconds * 1000 + (count('stalls') > 0 ? longestTimeoutMs(settings) : 0);
   const probesMs = poison > 0 ? 6 * (poison + 1) * probeMs : 0;
   // Hanging messages hold up others only while they fill every slot, or share a batch with them.
   const slotsFull = isBatched(settings, type) || count('hangs', 'stalls') >= settings.handlerParallelism;
-  const limitsMs = rateMs(settings, type, beside) + holdsMs(settings, type, beside);
-  return (
-    2 * startMs(settings) + workMs + probesMs + limitsMs + (slotsFull ? hangingMs(settings, type, all) : 0)
+  const own = beside.filter(
+    (other) => tenant !== undefined && other.tenant === tenant && other.type === type,
   );
+  // A tenant's own also do while they fill its cap.
+  const capFull = own.filter(isHanging).length >= (maxPerTenantOf(settings, type) ?? Infinity);
+  const hangsMs = slotsFull || capFull ? hangingMs(settings, type, all) : 0;
+  const limitsMs =
+    rateMs(settings, type, beside) + holdsMs(settings, type, beside) + tenantHoldsMs(settings, own);
+  return 2 * startMs(settings) + workMs + probesMs + limitsMs + hangsMs;
 }
 
 /** Each wait after `NotYet` is one more run. */
@@ -136,17 +142,51 @@ function holdsMs(settings: Settings, type: string, beside: readonly Message[]): 
   return roundMs * (2 + roundMs / (STEP_ASIDE_SECONDS * 1000));
 }
 
+/** A toss of a coin fails this often in a row less than once in a million. */
+const TOSSES = 20;
+
+/**
+ * For a message beside its tenant's others of the type. No other tenant's hold counts. A message that is always throttled
+ * goes to the back, so it holds up one that came later once more. But it goes only behind those of its kind, with or without
+ * a key. Between the kinds, chance decides after each hold, so then about every second hold lets one message through.
+ */
+function tenantHoldsMs(settings: Settings, own: readonly Message[]): number {
+  const once = own.filter(({ inHandler }) => inHandler === 'throttles its tenant once');
+  const always = own.filter(({ inHandler }) => inHandler === 'always throttles its tenant');
+  const otherKind = own.filter((other) => always.some(({ key }) => !key !== !other.key));
+  const tosses = otherKind.length > 0 ? 2 * otherKind.length + TOSSES : 0;
+  const holdMs = (seconds: number) => seconds * 1000 + startMs(settings);
+  return (
+    once.length * holdMs(TENANT_HOLD_SECONDS.once) +
+    (2 * always.length + tosses) * holdMs(TENANT_HOLD_SECONDS.always)
+  );
+}
+
+/**
+ * How many of a worker's claims may serve one tenant while another waits: the rest of the round, and one in which the
+ * waiting tenant's message was just being claimed, or cancelled.
+ */
+export const MAX_PASSES = 2;
+
+/** A worker may reuse a slow walk of the ring, or skip a kind that had nothing. Both last for up to 20 calls, or a second. */
+export const unnoticedMs = ({ databaseMs }: Settings) => Math.min(1_000, 40 * databaseMs) + 2 * databaseMs;
+
+const isHanging = ({ inHandler }: Message) => inHandler === 'hangs' || inHandler === 'stalls';
+
 /** How long the hanging messages of a type's function can run in all, one after the other. */
 export function hangingMs(settings: Settings, type: string, all: readonly Message[]): number {
-  const hanging = all.filter(
-    (other) => handlerOf(other.type) === handlerOf(type) && ['hangs', 'stalls'].includes(other.inHandler),
-  );
+  const hanging = all.filter((other) => handlerOf(other.type) === handlerOf(type) && isHanging(other));
   // Each attempt that counts can follow one that began too late to count.
   return hanging.length * 2 * (settings.maxRetries + 2) * longestTimeoutMs(settings);
 }
 
 /** Such a message need never end, because it can't be told from an outage while no other message passes. */
-export function looksLikeOutage({ atBroker, inHandler }: Message, box: 'outbox' | 'inbox'): boolean {
-  if (box === 'inbox') return ['unavailable', 'stalls', 'always throttled'].includes(inHandler);
-  return atBroker !== 'passes' && atBroker !== 'refused';
+export function looksLikeOutage(message: Message, box: 'outbox' | 'inbox'): boolean {
+  const { atBroker, inHandler, tenant } = message;
+  if (box === 'outbox') return atBroker !== 'passes' && atBroker !== 'refused';
+  return stopsItsType(message) || (inHandler === 'always throttles its tenant' && tenant !== undefined);
+}
+
+function stopsItsType({ inHandler }: Message): boolean {
+  return ['unavailable', 'stalls', 'always throttled'].includes(inHandler);
 }

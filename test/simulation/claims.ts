@@ -5,17 +5,20 @@
 import { randomUUID } from 'node:crypto';
 import type { DriverRow } from '../../shared/core/values.ts';
 import type { ClaimStatements, FollowerQuery } from '../../shared/inbox/store/claim.ts';
+import type { KeyLeases } from '../../shared/inbox/store/claim-keys.ts';
 import type { KeyLease } from '../../shared/inbox/store/keys.ts';
 import { type FailureRow, ON_FAILED_TRIES, type SettleStatements } from '../../shared/inbox/store/settle.ts';
 import type { InboxLane } from '../../shared/inbox/store/store.ts';
 import type { SurveyStatements } from '../../shared/inbox/store/survey.ts';
 import type { ClaimQuery } from '../../shared/inbox/store/taken.ts';
+import type { Share, WalkQuery } from '../../shared/inbox/store/tenants/statements.ts';
 import { State } from '../../shared/message/message.ts';
 import { laneName } from '../../shared/store-suite/memory/inbox-claim.ts';
 import { MemoryInboxStore } from '../../shared/store-suite/memory/inbox-store.ts';
 import { type InboxRecord, isLeased } from '../../shared/store-suite/memory/inbox-tables.ts';
 import { change, now } from '../../shared/store-suite/memory/record.ts';
 import type { Process } from './clock.ts';
+import { ringFrom, tenantOf } from './tenant-table.ts';
 import type { Lease, World } from './world.ts';
 
 /** Runs one statement in the database. */
@@ -35,13 +38,18 @@ export function claimStatements(
   const noSql = { query: () => Promise.reject(new Error('The simulation runs no SQL')) };
   return {
     claimUnkeyed: remote('claimUnkeyed', (query) => server.claimUnkeyed(query)),
-    // These tables have no locks, so no key is skipped.
-    leaseKeys: remote('leaseKeys', (query) => ({ leased: server.leaseKeys(query), skipped: [] })),
+    leaseKeys: remote('leaseKeys', (query) => server.leaseKeys(query)),
     leaseLockedKey: async () => [],
     lockedKeys: async () => [],
     isLockTimeout: () => false,
     claimHeads: remote('claimHeads', (query, keys) => server.claimHeads(query, keys)),
     claimFollowers: remote('claimFollowers', (query) => server.claimFollowers(query)),
+    walkTenants: remote('walkTenants', (query) => server.walkTenants(query)),
+    holdTenant: remote('holdTenant', (lane, hold) => world.tenants.hold(lane, hold)),
+    admit: remote('admit', (lane, messages, max) =>
+      world.tenants.admit(lane, messages, max).map((token) => ({ lock_token: token })),
+    ),
+    secondsToNextTurn: remote('secondsToNextTurn', (lane) => server.secondsToNextTurn(lane)),
     takeProbe: remote('takeProbe', (lane, holdMs) => server.takeProbe(lane, holdMs)),
     markAvailable: remote('markAvailable', (lane) => server.markAvailable(lane)),
     // A run never changes its `onFailedKey`.
@@ -68,6 +76,8 @@ export function claimStatements(
   };
 }
 
+type Search = InboxLane & Pick<ClaimQuery, 'limit'> & Partial<ClaimQuery>;
+
 class Server extends MemoryInboxStore {
   readonly #world: World;
   readonly #process: Process;
@@ -79,30 +89,37 @@ class Server extends MemoryInboxStore {
   }
 
   claimUnkeyed(query: ClaimQuery): DriverRow[] {
-    return choose(this.#due(query, false), query).map((record) =>
+    if (this.#meetsTenant(query, false)) return [{ has_tenants: true }];
+    return choose(this.#search(query, false), query).map((record) =>
       this.#lease(record, query, newLease(query)),
     );
   }
 
-  leaseKeys(query: ClaimQuery): KeyLease[] {
-    return this.#due(query, true)
+  /** These tables have no locks, so no key is skipped. */
+  leaseKeys(query: ClaimQuery): KeyLeases {
+    if (this.#meetsTenant(query, true)) return { leased: [], skipped: [], hasTenants: true };
+    const leased = this.#search(query, true)
       .slice(0, query.limit)
       .map(({ row: { consumer, source, partitionKey } }) => {
         const lease = newLease(query);
         this.#world.keyLeases.set(partitionKey, lease);
         return { consumer, source, partitionKey: String(partitionKey), lockToken: lease.lockToken };
       });
+    return { leased, skipped: [] };
   }
 
   /** From here on, the head's lease stands for its key's. */
   claimHeads(query: ClaimQuery, keys: readonly KeyLease[]): DriverRow[] {
-    const { keyLeases } = this.#world;
+    const { keyLeases, tenants } = this.#world;
     const heads = this.#heads(true).filter(({ row, nextAt }) => {
       const lease = this.#keyLease(row.partitionKey);
       const ours = keys.some(({ lockToken }) => lockToken === lease?.lockToken);
-      return ours && row.messageType === query.messageType && (nextAt ?? 0) <= now();
+      const isDue = row.messageType === query.messageType && (nextAt ?? 0) <= now();
+      return ours && isDue && !tenants.isHeld(query, tenantOf(row));
     });
-    return choose(heads.sort(claimOrder(query)), query).map((head) => {
+    const turnOf = ({ row }: InboxRecord) => keys.findIndex((key) => key.partitionKey === row.partitionKey);
+    heads.sort(query.shares ? (a, b) => turnOf(a) - turnOf(b) : claimOrder(query));
+    return choose(heads, query).map((head) => {
       const lease = keyLeases.get(head.row.partitionKey) as Lease;
       keyLeases.delete(head.row.partitionKey);
       return this.#lease(head, query, lease);
@@ -127,7 +144,7 @@ class Server extends MemoryInboxStore {
       const head = this.#stillLeased(rowId, lockToken);
       if (!head) return [];
       const behind = this.#ofKey(head).filter(({ sequence }) => sequence > head.sequence);
-      const end = behind.findIndex((record) => !untried(record));
+      const end = behind.findIndex((record) => !untried(record) || record.row.tenant !== head.row.tenant);
       const unbroken = behind.slice(0, end < 0 ? query.depth : Math.min(end, query.depth));
       return unbroken.map((record, place) => ({ record, place, lockToken, lockedUntil: head.lockedUntil }));
     });
@@ -136,6 +153,33 @@ class Server extends MemoryInboxStore {
       .slice(0, query.limit)
       .sort((a, b) => a.record.sequence - b.record.sequence)
       .map(({ record, lockToken, lockedUntil }) => this.#lease(record, query, { lockToken, lockedUntil }));
+  }
+
+  /** Like the engines' walk, it takes no lock, so it also finds a job that an open cancel has locked. */
+  walkTenants(query: WalkQuery): DriverRow[] {
+    if (!this.#isActive(query)) return [];
+    return [false, true].flatMap((keyed) => {
+      const due = this.#unleased(query, keyed).filter(({ nextAt }) => (nextAt ?? 0) <= now());
+      const waiting = due.map(({ row }) => tenantOf(row));
+      return ringFrom(query.from[keyed ? 'keys' : 'rows'], waiting)
+        .map((tenant) => ({ tenant, ...this.#world.tenants.roomOf(query, tenant, query.maxPerTenant) }))
+        .filter(({ room }) => room > 0)
+        .slice(0, query.count)
+        .map(({ tenant, room }) => ({ tenant, keyed, room: room === Infinity ? null : room }));
+    });
+  }
+
+  secondsToNextTurn(lane: InboxLane): number | undefined {
+    const { tenants } = this.#world;
+    if (!this.#isActive(lane) || !tenants.hasRows(lane)) return 0;
+    const times = [...this.#entries(lane, false), ...this.#entries(lane, true)].map((entry) => {
+      if ((entry.nextAt ?? 0) > now()) return Number(entry.nextAt);
+      const { room, growsAt } = tenants.roomOf(lane, tenantOf(entry.row), 'as stored');
+      if (room <= 0) return growsAt;
+      const lease = this.#keyLease(entry.row.partitionKey) ?? this.#ofKey(entry).find(isLeased);
+      return Math.max(now(), lease?.lockedUntil ?? 0);
+    });
+    return times.length === 0 ? undefined : (Math.min(...times) - now()) / 1000;
   }
 
   takeProbe(lane: InboxLane, holdMs: number): DriverRow | undefined {
@@ -151,7 +195,7 @@ class Server extends MemoryInboxStore {
 
   async survey(lane: InboxLane): Promise<DriverRow> {
     const probeAt = this.tables.outages.get(laneName(lane))?.until ?? Infinity;
-    const hasFree = [false, true].some((keyed) => this.#due({ ...lane, limit: 1 }, keyed).length > 0);
+    const hasFree = [false, true].some((keyed) => this.#search({ ...lane, limit: 1 }, keyed).length > 0);
     const due = hasFree || (probeAt <= now() && !this.#held(lane));
     return { message_type: lane.messageType, due, seconds: await this.secondsToNextDue(lane) };
   }
@@ -164,25 +208,50 @@ class Server extends MemoryInboxStore {
     });
   }
 
-  /** A row that has never failed is *ready*, and is found by its sequence. The others are found by their due time. */
-  #due(
-    query: InboxLane & Pick<ClaimQuery, 'limit' | 'probing' | 'from' | 'readyFirst'>,
-    keyed: boolean,
-  ): InboxRecord[] {
-    const { limit, probing, from, messageType } = query;
-    if (this.#held(query) || (!probing && this.tables.outages.has(laneName(query)))) return [];
-    const free = this.#heads(keyed).filter(
-      (head) =>
-        head.row.messageType === messageType &&
-        !this.#world.inbox.isBeingCancelled(head) &&
-        !this.#keyLease(head.row.partitionKey) &&
-        !this.#ofKey(head).some(isLeased),
+  #meetsTenant(query: ClaimQuery, keyed: boolean): boolean {
+    return !query.shares && this.#entries(query, keyed).some(({ row }) => row.tenant !== undefined);
+  }
+
+  /** The due entries that a statement locks, in the order in which it takes them. */
+  #search(query: Search, keyed: boolean): InboxRecord[] {
+    if (!this.#isActive(query)) return [];
+    const { inbox, tenants } = this.#world;
+    const free = this.#unleased(query, keyed).filter((entry) => !inbox.isBeingCancelled(entry));
+    if (!query.shares) return fronts(free, query).sort(claimOrder(query));
+    const candidates = free.filter((entry) => keyed || !query.joining || !lostLease(entry));
+    const byTenant = Map.groupBy(candidates, ({ row }) => tenantOf(row));
+    return query.shares
+      .filter(({ tenant }) => !tenants.isHeld(query, tenant))
+      .flatMap((share) =>
+        fronts(byTenant.get(share.tenant) ?? [], { ...query, from: share.from, limit: share.places })
+          .sort(this.#shareOrder(share))
+          .slice(0, share.places),
+      )
+      .slice(0, query.limit);
+  }
+
+  #shareOrder({ readyFirst }: Share) {
+    const dueAt = ({ nextAt }: InboxRecord) => (readyFirst ? (nextAt ?? -1) : 0);
+    const queuedAt = (entry: InboxRecord) =>
+      (entry.throttles ? entry.nextAt : null) ?? this.#world.inbox.createdAt(entry);
+    return (a: InboxRecord, b: InboxRecord) =>
+      dueAt(a) - dueAt(b) || queuedAt(a) - queuedAt(b) || a.sequence - b.sequence;
+  }
+
+  /** The lane's messages without a key, or the heads of its keys. */
+  #entries({ messageType }: InboxLane, keyed: boolean): InboxRecord[] {
+    return this.#heads(keyed).filter(({ row }) => row.messageType === messageType);
+  }
+
+  #unleased(lane: InboxLane, keyed: boolean): InboxRecord[] {
+    const leased = new Set(this.tables.rows.filter(isLeased).map((record) => record.keyName ?? record));
+    return this.#entries(lane, keyed).filter(
+      (entry) => !this.#keyLease(entry.row.partitionKey) && !leased.has(entry.keyName ?? entry),
     );
-    const ready = free.filter(({ nextAt, sequence }) => nextAt === null && sequence >= Number(from ?? 0));
-    const waited = free
-      .filter(({ nextAt }) => nextAt !== null && nextAt <= now() && !(probing && from !== undefined))
-      .sort((a, b) => Number(a.nextAt) - Number(b.nextAt));
-    return [...ready.slice(0, limit), ...waited.slice(0, limit)].sort(claimOrder(query));
+  }
+
+  #isActive(query: InboxLane & Pick<ClaimQuery, 'probing'>): boolean {
+    return !this.#held(query) && (query.probing || !this.tables.outages.has(laneName(query)));
   }
 
   #keyLease(partitionKey: string | null): Lease | undefined {
@@ -246,6 +315,7 @@ class Server extends MemoryInboxStore {
       headers: JSON.stringify(row.headers ?? {}),
       correlation_id: row.correlationId,
       partition_key: row.partitionKey,
+      tenant: row.tenant,
       retry_count: record.retryCount,
       max_retries: maxRetries,
       lost_leases: record.lostLeases,
@@ -269,16 +339,25 @@ function lostLease({ state, lostLeases }: InboxRecord): boolean {
   return state === State.Processing || lostLeases > 0;
 }
 
+/** A row that has never failed is *ready*, and is found by its sequence. The others are found by their due time. */
+function fronts(free: readonly InboxRecord[], { limit, probing, from }: Search): InboxRecord[] {
+  const ready = free.filter(({ nextAt, sequence }) => nextAt === null && sequence >= Number(from ?? 0));
+  const waited = free
+    .filter(({ nextAt }) => nextAt !== null && nextAt <= now() && !(probing && from !== undefined))
+    .sort((a, b) => Number(a.nextAt) - Number(b.nextAt));
+  return [...ready.slice(0, limit), ...waited.slice(0, limit)];
+}
+
 function claimOrder({ readyFirst }: Pick<ClaimQuery, 'readyFirst'>) {
   const dueAt = ({ nextAt }: InboxRecord) => (readyFirst ? (nextAt ?? -1) : 0);
   return (a: InboxRecord, b: InboxRecord) => dueAt(a) - dueAt(b) || a.sequence - b.sequence;
 }
 
 /** The first row that must run alone, or else as many as the limit allows. */
-function choose(due: readonly InboxRecord[], { joining, limit }: ClaimQuery): InboxRecord[] {
+function choose(due: readonly InboxRecord[], { joining, limit, shares }: ClaimQuery): InboxRecord[] {
   const alone = joining ? undefined : due.find(lostLease);
   const chosen = alone ? [alone] : due.filter((record) => !lostLease(record)).slice(0, limit);
-  return chosen.sort((a, b) => a.sequence - b.sequence);
+  return shares ? chosen : chosen.sort((a, b) => a.sequence - b.sequence);
 }
 
 function newLease({ leaseMs }: ClaimQuery): Lease {

@@ -126,11 +126,19 @@ export function simulatedEngine(world: World, process: Process): Engine<Simulate
     claimers.set(messageType, claimer);
     return claimer;
   }
+  const store = remote('inbox', inbox) as unknown as FullInboxStore<SimulatedTx>;
   const connections: EngineConnections<SimulatedTx> = {
     outbox: remote('outbox', new MemoryOutboxStore(world.outbox)),
     inbox: {
-      ...(remote('inbox', inbox) as unknown as FullInboxStore<SimulatedTx>),
-      claim: (request) => claimerOf(request).claim(request),
+      ...store,
+      async claim(request) {
+        const result = await claimerOf(request).claim(request);
+        world.emit('claimed', result, request, process);
+        return result;
+      },
+      holdTenant: statements.holdTenant,
+      secondsToNextDue: async (lane) =>
+        await claimerOf(lane).secondsToNextClaim(lane, await store.secondsToNextDue(lane)),
       surveyTypes: surveyor(statements, locked, claimerOf),
       begin,
       reachable: () => call('reachable', [], async () => true).catch(() => false),

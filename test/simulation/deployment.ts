@@ -233,7 +233,7 @@ export class Deployment {
           `wakes ${role} in ${delaySeconds} s with ${body}${lost ? ', but the wake is lost' : ''}`,
           process,
         );
-        world.emit('woke', role, process);
+        world.emit('woke', role, process, delaySeconds);
         if (lost) return world.disturb(delaySeconds * 1000, { losesWakes: true });
         queue.send({ messageId: `wake-${Math.random()}`, body }, delaySeconds * 1000);
         if (readWake(body)?.dueAt === undefined)

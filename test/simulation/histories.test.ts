@@ -1,10 +1,6 @@
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { type Scenario, simulate } from './simulate.ts';
-
-const folder = join(import.meta.dirname, 'histories');
-const historyOf = (name: string): Scenario => JSON.parse(readFileSync(join(folder, `${name}.json`), 'utf8'));
+import { historyNames, historyOf } from './histories.ts';
+import { simulate } from './simulate.ts';
 
 it('a scenario replays exactly, and another chance gives another history', async () => {
   const scenario = historyOf('a-hanging-service-costs-no-attempt');
@@ -14,7 +10,7 @@ it('a scenario replays exactly, and another chance gives another history', async
 });
 
 describe('the history of a fault', () => {
-  for (const name of readdirSync(folder).map((file) => file.replace('.json', ''))) {
+  for (const name of historyNames) {
     it(name.replaceAll('-', ' '), async () => {
       expect((await simulate(historyOf(name))).violations).toEqual([]);
     });

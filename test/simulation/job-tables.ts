@@ -9,12 +9,18 @@ import type { MemoryTransaction } from '../../shared/store-suite/memory/transact
 export class JobTables extends InboxTables {
   /** A row's place is its sequence, so a cancelled one stays as Discarded. It has lost its id. */
   readonly #cancels = new Map<InboxRecord, MemoryTransaction>();
+  readonly #createdAt: number[] = [];
 
   override insert(row: NewInboxRow): InboxRecord {
     const record = super.insert(row);
+    this.#createdAt.push(now());
     const delayMs = row.sendAt ? Date.parse(row.sendAt) - Date.now() : (row.delaySeconds ?? 0) * 1000;
     if (delayMs > 0) record.nextAt = now() + delayMs;
     return record;
+  }
+
+  createdAt({ sequence }: InboxRecord): number {
+    return this.#createdAt[sequence] as number;
   }
 
   override find(identity: Identity): InboxRecord | undefined {

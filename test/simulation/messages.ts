@@ -1,6 +1,6 @@
 import type { NewInboxMessage } from '../../shared/message/inbox-message.ts';
 import type { NewMessage } from '../../shared/message/message.ts';
-import { type Destination, handlerOf, type MessageType, type Settings } from './settings.ts';
+import { type Destination, handlerOf, type MessageType, type Settings, TENANTS } from './settings.ts';
 import type { FollowUp, Message, World } from './world.ts';
 
 /** The messages of one transaction. */
@@ -10,6 +10,8 @@ export interface Sending {
   readonly type?: MessageType;
   /** How many keys they take turns on. 0 means no key. */
   readonly keys?: number;
+  /** @default as the setting `tenants` says */
+  readonly tenant?: string;
   readonly atBroker?: Message['atBroker'];
   readonly inHandler?: Message['inHandler'];
   /** Chance decides for each message whether it gets its key, and whether it gets its poison or trouble. */
@@ -26,12 +28,17 @@ export function newMessages(world: World, sending: Sending): Message[] {
   const { atBroker = 'passes', inHandler = 'passes', delayed, mixed, followUp } = sending;
   const { clock } = world;
   const gets = (share: number) => !mixed || clock.random() < share;
+  const tenants = sending.tenant ? [sending.tenant] : TENANTS[world.settings.tenants];
+  // A draw would shift every later one, so the histories without tenants would no longer meet their faults.
+  const anyTenant = () => tenants[tenants.length > 1 ? Math.floor(clock.between(0, tenants.length)) : 0];
+  world.hasTenants ||= tenants.some(Boolean);
   return Array.from({ length: count }, (_, index) => {
     const n = world.messages.size;
     const message: Message = {
       id: `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`,
       name: `m${n}`,
       key: keys > 0 && !delayed && gets(1 / 2) ? `k${index % keys}` : undefined,
+      tenant: anyTenant(),
       addedAt: clock.now,
       delivered: false,
       claims: 0,
@@ -47,17 +54,18 @@ export function newMessages(world: World, sending: Sending): Message[] {
   });
 }
 
-export function forOutbox({ id, destination, type, key }: Message): NewMessage {
-  return { id, destination, messageType: type, payload: {}, ...(key && { partitionKey: key }) };
+export function forOutbox({ id, destination, type, key, tenant }: Message): NewMessage {
+  return { id, destination, messageType: type, payload: {}, tenant, ...(key && { partitionKey: key }) };
 }
 
-export function forInbox({ id, type, key }: Message, { maxRetries }: Settings): NewInboxMessage {
+export function forInbox({ id, type, key, tenant }: Message, { maxRetries }: Settings): NewInboxMessage {
   return {
     source: 'shop',
     id,
     messageType: type,
     payload: {},
     maxRetries,
+    tenant,
     ...(key && { partitionKey: key }),
   };
 }

@@ -44,6 +44,10 @@ const CHOICES = {
   /** Of the type `limited`. */
   rate: ['none', 'none', 'none', '14 a second', '5 in 20 s', '100 in 10 min'],
   limited: ['placed', 'mailed'],
+  /** Whose messages a step sends, unless it names a tenant. `TENANTS` has the names. */
+  tenants: ['none', 'none', 'one', 'a few or none', 'a few or none', 'many'],
+  /** Of each type that is not batched. */
+  maxPerTenant: ['unset', 'unset', 1, 2],
   /** The longest that a request or a reply is on its way. */
   databaseMs: [2, 20],
   brokerMs: [10, 200],
@@ -77,6 +81,17 @@ const RATES = {
 /** One type has a rate. It either shares its function with a type that has none, or may be batched. */
 export const rateOf = ({ rate, limited }: Settings, type: string) =>
   type === limited ? RATES[rate] : undefined;
+
+export const maxPerTenantOf = (settings: Settings, type: string) =>
+  settings.maxPerTenant === 'unset' || isBatched(settings, type) ? undefined : settings.maxPerTenant;
+
+/** Chance picks one for each message, so the tenants also share keys. */
+export const TENANTS = {
+  none: [undefined],
+  one: ['acme'],
+  'a few or none': ['acme', 'bolt', 'cask', undefined],
+  many: Array.from({ length: 12 }, (_, n) => `tenant ${n}`),
+};
 
 /** The same in every run. */
 export const RETRY = { firstSeconds: 2, factor: 2, maxSeconds: 8 };

@@ -11,6 +11,7 @@ import { jobs } from './oracles/jobs.ts';
 import { limits } from './oracles/limits.ts';
 import { replays } from './oracles/replays.ts';
 import { conservation, fencedHandlers, fencedSends, order } from './oracles/safety.ts';
+import { caps, holds, rests, rounds } from './oracles/tenants.ts';
 import { progress, unfinished } from './oracles/time.ts';
 import { wakes } from './oracles/wakes.ts';
 import { anySettings, defaultSettings, handlerOf, type Settings } from './settings.ts';
@@ -70,6 +71,7 @@ export async function simulate(scenario: Scenario): Promise<Result> {
   const atTheEnd = [conservation(world), replays(world)];
   for (const oracle of [fencedSends, fencedHandlers, order, attempts, limits, consumer, wakes, jobs])
     oracle(world);
+  for (const oracle of [holds, caps, rounds, rests]) oracle(world);
   for (const box of ['outbox', 'inbox'] as const) progress(world, box);
   const scaling = instances(world);
   using deployment = new Deployment(world);

@@ -18,7 +18,7 @@ import {
   send,
   sendOneByOne,
 } from './producer.ts';
-import { CONSUMED, DESTINATIONS, handlerOf, TYPES } from './settings.ts';
+import { CONSUMED, DESTINATIONS, handlerOf, TENANTS, TYPES } from './settings.ts';
 import { AT_BROKER, IN_HANDLER, type World } from './world.ts';
 
 interface StepKind<Fields> {
@@ -70,6 +70,31 @@ export const STEPS = {
     weight: 1,
     fields: { type: inboxType, keys: oneOf(0, 1, 30), count: oneOf(12, 60) },
     run: (fields, world, deployment) => addJobs(world, deployment, { ...fields, inHandler: 'slow' }),
+  }),
+  'send an import beside other tenants': kind({
+    weight: 3,
+    fields: { type: inboxType, keys: oneOf(0, 0, 30), besideKeys: oneOf(0, 30), count: oneOf(2, 5) },
+    async run({ besideKeys, count, ...sending }, world, deployment) {
+      await addJobs(world, deployment, { ...sending, count: 30, tenant: 'acme', inHandler: 'slow' });
+      for (const tenant of TENANTS.many.slice(0, 6))
+        await addJobs(world, deployment, { ...sending, count, tenant, keys: besideKeys, inHandler: 'slow' });
+    },
+  }),
+  'send trouble for a tenant': kind({
+    weight: 4,
+    fields: {
+      type: inboxType,
+      keys,
+      besideKeys: keys,
+      othersAfterSeconds: oneOf(0, 60),
+      inHandler: oneOf('throttles its tenant once', 'always throttles its tenant', 'hangs', 'crashes'),
+    },
+    async run({ besideKeys, othersAfterSeconds, inHandler, ...sending }, world, deployment) {
+      await addJobs(world, deployment, { ...sending, tenant: 'acme', inHandler });
+      await world.clock.sleep(othersAfterSeconds * 1000);
+      for (const tenant of ['bolt', 'acme'])
+        await addJobs(world, deployment, { ...sending, count: 6, tenant, keys: besideKeys });
+    },
   }),
   'send with a delay': kind({
     weight: 1,

@@ -1,10 +1,12 @@
 import { EventEmitter } from 'node:events';
+import type { ClaimRequest, ClaimResult } from '../../shared/inbox/store/store.ts';
 import type { SqsRecord } from '../../shared/message/envelope/record.ts';
 import type { InboxRecord } from '../../shared/store-suite/memory/inbox-tables.ts';
 import { OutboxTables } from '../../shared/store-suite/memory/outbox-tables.ts';
 import type { Clock, Process } from './clock.ts';
 import { JobTables } from './job-tables.ts';
 import type { Destination, MessageType, Settings } from './settings.ts';
+import { TenantTable } from './tenant-table.ts';
 
 /** What a message does to its broker. */
 export const AT_BROKER = [
@@ -30,6 +32,8 @@ export const IN_HANDLER = [
   'always throttled',
   'ready later',
   'never ready',
+  'throttles its tenant once',
+  'always throttles its tenant',
 ] as const;
 
 /** A message, and what is known about it outside the database. */
@@ -39,6 +43,7 @@ export interface Message {
   readonly destination: Destination;
   readonly type: MessageType;
   readonly key: string | undefined;
+  readonly tenant: string | undefined;
   atBroker: (typeof AT_BROKER)[number];
   inHandler: (typeof IN_HANDLER)[number];
   /** What its handler does in its transaction besides its own work. */
@@ -103,6 +108,8 @@ interface Events {
   stored: [call: { method: string; args: unknown[]; result: unknown; process: Process }];
   /** A claim has leased a message. An exhausted one is leased only to be marked Failed. */
   leased: [message: Message, process: Process, exhausted: boolean];
+  /** A worker has the result of a claim. */
+  claimed: [result: ClaimResult, request: ClaimRequest, process: Process];
   /** A relay starts a call to a broker. */
   sending: [messages: readonly Message[], process: Process];
   accepted: [message: Message];
@@ -115,6 +122,8 @@ interface Events {
   called: [message: Message];
   /** A message's call or handler met a fault. Poison beside it is no fault, and excuses nothing. */
   hindered: [message: Message, box: 'outbox' | 'inbox', cause: unknown];
+  /** A handler throws `Throttled` for the tenant of this message. */
+  'tenant throttled': [message: Message, seconds: number];
   started: [run: HandlerRun];
   /** The handler has ended, or its signal was aborted. */
   stopped: [run: HandlerRun];
@@ -126,7 +135,7 @@ interface Events {
   replayed: [message: Message, box: 'outbox' | 'inbox'];
   /** Lambda invokes a function. `running` includes this invocation. */
   invoked: [role: string, running: number];
-  woke: [role: string, sender: Process];
+  woke: [role: string, sender: Process, delaySeconds: number];
   /** A wake that starts a run has become visible in its queue. */
   'wake arrived': [role: string];
   /** Time to look at the tables. */
@@ -145,9 +154,12 @@ export class World extends EventEmitter<Events> {
   readonly settings: Settings;
   readonly outbox = new OutboxTables();
   readonly inbox = new JobTables();
+  readonly tenants = new TenantTable(this.inbox);
   /** The inbox's keys that a claim has leased, until it claims their heads or gives them back. */
   readonly keyLeases = new Map<string | null, Lease>();
   readonly messages = new Map<string, Message>();
+  /** Set once a message has had a tenant. */
+  hasTenants = false;
   readonly violations: Violation[] = [];
   readonly history: string[] = [];
   /** When the last fault ends, and the last one that can lose a wake. */

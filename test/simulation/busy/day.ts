@@ -90,8 +90,14 @@ export class Day {
   add(count: number, work: Work | ((n: number) => Work)): Job[] {
     const jobs = newMessages(this.world, { count }).map(({ id }, n) => {
       const given = typeof work === 'function' ? work(n) : work;
-      const { type = 'job', key = null, delaySeconds = 0 } = given;
-      const row = inboxRow({ externalMessageId: id, messageType: type, partitionKey: key, delaySeconds });
+      const { type = 'job', key = null, delaySeconds = 0, tenant } = given;
+      const row = inboxRow({
+        externalMessageId: id,
+        messageType: type,
+        partitionKey: key,
+        delaySeconds,
+        tenant,
+      });
       const dueAt = this.clock.now + delaySeconds * 1000;
       const job = { ...given, record: this.world.inbox.insert(row), dueAt, starts: [], cuts: 0 };
       this.#jobs.set(id, job);

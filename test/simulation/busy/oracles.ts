@@ -8,6 +8,7 @@ export interface Work {
   readonly ms: number;
   readonly type?: string;
   readonly key?: string;
+  readonly tenant?: string;
   readonly delaySeconds?: number;
   /** Runs after the call, and may throw. */
   readonly atEnd?: (job: Job, tools: { logger: Logger }) => void;

@@ -15,7 +15,9 @@ export function attempts(world: World): void {
   });
   const intermittent = (message: Message, box: 'outbox' | 'inbox') =>
     (causes[box].get(message)?.size ?? 0) > 1;
-  const good = ({ inHandler }: Message) => ['passes', 'slow', 'ready later'].includes(inHandler);
+  const good = ({ inHandler, tenant }: Message) =>
+    ['passes', 'slow', 'ready later'].includes(inHandler) ||
+    (inHandler === 'throttles its tenant once' && tenant !== undefined);
 
   function settled({ failed, rejected }: Settlement): void {
     for (const {

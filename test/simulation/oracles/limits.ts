@@ -1,3 +1,4 @@
+import type { DriverRow } from '../../../shared/core/values.ts';
 import type { InboxLane } from '../../../shared/inbox/store/store.ts';
 import { rateOf } from '../settings.ts';
 import type { World } from '../world.ts';
@@ -24,7 +25,7 @@ export function limits(world: World): void {
       heldUntil.set(messageType, Math.max(until, clock.now + hold.seconds * 1000));
     // A claim's later statements only complete what these two have begun.
     const leases =
-      (method === 'inbox.claimUnkeyed' && (result as unknown[]).length > 0) ||
+      (method === 'inbox.claimUnkeyed' && (result as DriverRow[]).some((row) => row['lock_token'])) ||
       (method === 'inbox.leaseKeys' && (result as { leased: unknown[] }).leased.length > 0);
     if (leases && clock.now < until - 1)
       world.violate('hold', `${messageType} was claimed while it was throttled`);

@@ -8,7 +8,7 @@ import type { Message, World } from '../world.ts';
 type Box = 'outbox' | 'inbox';
 
 /** The messages that could be worked on now: due, and first in their key. */
-function* heads(world: World, box: Box): Generator<[Message, MemoryRecord]> {
+export function* heads(world: World, box: Box): Generator<[Message, MemoryRecord]> {
   const rows =
     box === 'outbox'
       ? [...world.outbox.rows.values()].sort((a, b) => a.sequence - b.sequence)
@@ -42,7 +42,7 @@ export function progress(world: World, box: Box): void {
     waiting = new Map();
     for (const [message, { nextAt }] of heads(world, box)) {
       if (looksLikeOutage(message, box)) continue;
-      const { name, destination, type } = message;
+      const { name, destination, type, tenant } = message;
       // A failed attempt was a turn too, but a refund must not restart the wait.
       const charged = (box === 'outbox' ? message.atBroker : message.inHandler) !== 'passes';
       const earlier = before.get(message);
@@ -50,7 +50,7 @@ export function progress(world: World, box: Box): void {
       waiting.set(message, { since, nextAt });
       const waitedMs = clock.now - Math.max(since, recovered);
       if (waitedMs <= 0) continue;
-      const lane = box === 'outbox' ? destination : type;
+      const lane = box === 'outbox' ? destination : `${type} ${tenant}`;
       const boundMs =
         bounds.get(lane) ??
         (box === 'outbox'
