@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { Throttled } from '../../../shared/core/errors.ts';
+import { State } from '../../../shared/message/message.ts';
 import { play, type Setup } from './day.ts';
 import { harmTo, longestGap, longestWait, slotSeconds, throws, UNHARMED } from './oracles.ts';
 
@@ -44,6 +45,16 @@ describe('a quiet tenant starts within about one round', () => {
       expect(busy.some(({ starts }) => starts.length === 0)).toBe(true);
     }),
   );
+
+  test("a crash's suspects do not wait for the backlogs of tenants with and without keys", () =>
+    play({ on: 'host' }, async (day) => {
+      const ofTenant = (n: number) => ({ tenant: `t${n % 8}`, ms: 500, key: n % 2 ? `k${n}` : undefined });
+      const suspects = day.add(8, (n) => ({ ...ofTenant(n), delaySeconds: 10 + 10 * n }));
+      for (const { record } of suspects) record.state = State.Processing;
+      day.add(1_200, (n) => ofTenant(n + 8));
+      await day.pass(100);
+      expect(longestWait(suspects)).toBeLessThan(15);
+    }));
 });
 
 describe('slow tenants leave slots to a quick one', () => {

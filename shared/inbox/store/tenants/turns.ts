@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto';
 import { textOrNull } from '../../../core/values.ts';
 import type { ClaimQuery, Taken } from '../taken.ts';
 import { Queue, type TakeShares } from './queue.ts';
@@ -10,12 +11,24 @@ type Request = Omit<ClaimQuery, 'joining'>;
 /** If all that a walk has found is locked, as by an import, the next one goes this many times as far. */
 const WIDER = 8;
 
+const ROWS_FIRST = ['rows', 'keys'] as const;
+const KEYS_FIRST = ['keys', 'rows'] as const;
+
+/**
+ * Only the first kind of a claim can take a message that is large or must run alone, so each leads one of two claims.
+ * Chance decides which. In a fixed order, a tenant's turn could always come when its kind is second, and every new process
+ * would begin with the same kind.
+ */
+function nextLeaders(): readonly Kind[] {
+  return randomInt(2) === 0 ? ROWS_FIRST : KEYS_FIRST;
+}
+
 /** Claims for a lane that has tenants. `../../README.md` describes the steps, under "Tenants take turns". */
 export class Turns {
   readonly #ring: Ring;
   readonly #queues: Readonly<Record<Kind, Queue>>;
-  /** Only the first kind of a claim can take a message that is large or must run alone, so they change places. */
-  #kinds: [Kind, Kind] = ['rows', 'keys'];
+  /** The kind that goes first in each of the next claims. */
+  #leaders = nextLeaders();
   /** The tenant of the last claim's message, if that must run alone. A busy worker gives it back, and must find it again. */
   #suspect: Tenant | undefined;
 
@@ -59,7 +72,8 @@ export class Turns {
     const hasTaken = taken.rows.length > 0;
     const waitsForSlot = hasRestrained && taken.rows.length >= freeSlots;
     taken.early ||= waitsForSlot || (hasTaken && !lines.complete);
-    if (hasTaken && !taken.alone) this.#kinds.reverse();
+    if (hasTaken && !taken.alone)
+      this.#leaders = this.#leaders.length > 1 ? this.#leaders.slice(1) : nextLeaders();
     return hasTaken || waitsForSlot || lines.complete;
   }
 
@@ -76,7 +90,7 @@ export class Turns {
         .map((waiting) => ({ ...waiting, room: roomOf(waiting) - (had.get(waiting.tenant)?.length ?? 0) }))
         .filter(({ room }) => room > 0);
     };
-    const [first, second] = this.#kinds;
+    const [first, second] = this.#leaders[0] === 'keys' ? KEYS_FIRST : ROWS_FIRST;
     for (const kind of [first, second]) {
       const left = taken.rest(request)?.limit;
       if (left === undefined) return;
