@@ -37,8 +37,12 @@ export class Turns {
     this.#queues = { rows: new Queue(take.rows), keys: new Queue(take.keys) };
   }
 
-  /** Adds the messages of the tenants that are next to `taken`. */
-  async claim(request: Request, taken: Taken): Promise<void> {
+  /**
+   * Adds the messages of the tenants that are next to `taken`.
+   * @param leader the kind that must go first
+   */
+  async claim(request: Request, taken: Taken, leader?: Kind): Promise<void> {
+    if (leader) this.#leaders = [leader];
     const { first = this.#suspect } = request.tenants ?? {};
     await this.#walkAndServe({ ...request, tenants: { ...request.tenants, first } }, taken);
     this.#suspect = taken.alone ? textOrNull(taken.rows[0]?.['tenant']) : undefined;

@@ -249,6 +249,21 @@ it('rows and keys share a claim by their number of tenants, and a cap counts bot
   expect(countsOf(await worker().claim({ tenants: { maxPerTenant: 1 } })).rows).toBe(1);
 });
 
+it('probes take rows and keys in turn, even if each runs in a new process', async () => {
+  await db.inbox.ingest([inboxRow({ tenant: 'a' }), inboxRow({ tenant: 'a', partitionKey: 'k' })]);
+  // A probe prefers a new message of any kind, so both have been tried.
+  const failed = (message) => ({ message, reason: 'down', retryInSeconds: 0, refund: true });
+  await db.inbox.markFailed((await worker().claim()).map(failed), claimRequest());
+  const probed = [];
+  for (const failures of [1, 2, 3, 4, 5, 6, 7]) {
+    await db.inbox.markUnavailable(lane, { failures, reason: 'down', retryInSeconds: 0 });
+    const [message] = await worker().claim();
+    probed.push(message.partitionKey);
+    await db.inbox.markFailed([failed(message)], claimRequest());
+  }
+  expect(probed).toEqual(['k', null, 'k', null, 'k', 'k', null]);
+});
+
 it("a key's order comes before turns, and a batch takes no follower of another tenant", async () => {
   await db.inbox.ingest(['a', 'a', 'b', 'a'].map((tenant) => inboxRow({ tenant, partitionKey: 'shared' })));
   const { claim } = worker();
