@@ -1,20 +1,31 @@
-/** Seeded histories that cross every feature of keyed jobs and schedules, against the ledger in `job-history/`. */
-import { afterAll, expect, onTestFinished, test } from 'vitest';
+/** Seeded histories that cross every feature of keyed jobs, schedules and tenants, against the ledger in `job-history/`. */
+import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { engine } from '../support/engine/engine.ts';
 import { playHistory } from './job-history/history.ts';
+import { playTurns } from './job-history/turns.ts';
 
 const db = await engine.createDatabase();
 afterAll(() => db.drop());
 
 /** Each seed starts before a change of the clocks. Ten seeds reach all of those in `job-history/times.ts`. */
-const SEEDS = Number(process.env['RELAYBOX_TEST_SEEDS'] ?? 4);
-const seeds = Array.from({ length: SEEDS }, (_, seed) => seed);
+const SEEDS = Number(process.env['RELAYBOX_TEST_SEEDS'] ?? 0);
+const seedsOr = (...usual: number[]) => (SEEDS ? Array.from({ length: SEEDS }, (_, seed) => seed) : usual);
+const kindsOf = (events: string[]) => events.map((event) => event.split(':')[0]);
 
-test.each(seeds)('every claim, cancel, status and run agrees with the ledger (seed %i)', async (seed) => {
-  const events = await playHistory(db, seed);
-  expect(events.map((event) => event.split(':')[0])).toEqual(
-    expect.arrayContaining(['add', 'claim', 'finish', 'time']),
-  );
+describe.each([
+  ['without tenants', 'none', seedsOr(0), []],
+  ['with and without tenants', 'some', seedsOr(1, 2), ['hold', "refuse another tenant's key"]],
+  ['with one tenant on every job', 'one', seedsOr(3), ['hold', 'at the cap']],
+] as const)('%s', (_, tenants, seeds, reached) => {
+  test.each(seeds)('every claim, cancel, status and run agrees with the ledger (seed %i)', async (seed) => {
+    expect(kindsOf(await playHistory(db, seed, tenants))).toEqual(
+      expect.arrayContaining(['add', 'claim', 'finish', 'time', ...reached]),
+    );
+  });
+});
+
+test.each(seedsOr(0))("tenants' messages keep their turns, holds, caps and keys (seed %i)", async (seed) => {
+  expect(kindsOf(await playTurns(db, seed))).toEqual(expect.arrayContaining(['finish', 'hold', 'retry']));
 });
 
 // These check the ledger itself, so one engine is enough.
@@ -38,7 +49,7 @@ test.runIf(engine.name === 'postgres').each([
   await sql(String(code).replace(right, wrong));
 
   async function playAll(): Promise<void> {
-    for (const seed of [0, 1, 2, 3]) await playHistory(broken, seed);
+    for (const seed of [0, 1, 2, 3]) await playHistory(broken, seed, 'none');
   }
   await expect(playAll()).rejects.toMatchObject({ name: 'AssertionError' });
 });

@@ -5,8 +5,8 @@ import { discard, discardSchedule, pause, purge, recover, replay, requeue, runNo
 import { add, request, staleRequest } from './producers.ts';
 import { deploy } from './schedules.ts';
 import { DAY_MS, QUARTER_MS } from './times.ts';
-import { claim, finish, giveUp, SCHEDULES, takeTask } from './workers.ts';
-import { LIMITS, SCHEDULED, TYPES, World } from './world.ts';
+import { claim, finish, giveUp, SCHEDULES, takeTask, throttle } from './workers.ts';
+import { LIMITS, SCHEDULED, type Tenants, TYPES, World } from './world.ts';
 
 const STEPS = 300;
 
@@ -31,6 +31,7 @@ const weights: [number, Step][] = [
   [5, recover],
 ];
 const steps = weights.flatMap(([weight, step]) => Array<Step>(weight).fill(step));
+const stepsWithTenants = [...steps, ...Array<Step>(8).fill(throttle)];
 
 /** Time passes slowly until the clocks have changed. After that, days may pass. Often, the schedules are claimed at once. */
 async function passTime(world: World): Promise<void> {
@@ -46,7 +47,7 @@ async function passTime(world: World): Promise<void> {
 
 async function committed(
   world: World,
-  work: (tx: Parameters<typeof add>[1]) => Promise<void>,
+  work: (tx: Parameters<typeof add>[1]) => Promise<unknown>,
 ): Promise<void> {
   const { tx, commit, rollback } = await world.db.begin(LIMITS);
   await work(tx).then(commit).finally(rollback);
@@ -76,19 +77,13 @@ async function drain(world: World): Promise<void> {
 }
 
 /** Returns what has happened. If the database and the ledger disagree, it throws, and names the last events. */
-export async function playHistory(db: EngineDatabase, seed: number): Promise<string[]> {
-  await db.clear();
-  const world = new World(db, seed);
-  try {
+export function playHistory(db: EngineDatabase, seed: number, tenants: Tenants): Promise<string[]> {
+  return World.play(db, seed, tenants, async (world) => {
     for (const key of world.keys([SCHEDULED])) await committed(world, (tx) => add(world, tx, key));
     for (let step = 0; step < STEPS; step++) {
-      await world.pick(steps)(world);
+      await world.pick(tenants === 'none' ? steps : stepsWithTenants)(world);
       await expectAgreement(world);
     }
     await drain(world);
-  } catch (error) {
-    (error as Error).message += `\nSeed ${seed}, after:\n${world.events.slice(-25).join('\n')}`;
-    throw error;
-  }
-  return world.events;
+  });
 }

@@ -14,6 +14,7 @@ export interface NewJob extends Key {
   readonly id: string;
   readonly payload: unknown;
   readonly dueAt: number;
+  tenant?: string | undefined;
   /** The place of the message whose handler has added it. */
   readonly addedBy?: number | undefined;
   /** The time that a run is for, or that a schedule waits for. */
@@ -56,11 +57,14 @@ export function scheduleKey({ messageType, jobKey }: Key): Key {
   return { messageType: scheduleType(messageType), jobKey };
 }
 
+type OfTenant = Pick<Job, 'messageType' | 'tenant'>;
+
 export class Ledger {
   now: number;
   jobs: Job[] = [];
   readonly paused = new Set<string>();
   readonly unavailable = new Set<string>();
+  readonly #holds = new Map<string, number>();
   #places = 0;
 
   constructor(now: number) {
@@ -102,17 +106,40 @@ export class Ledger {
     return true;
   }
 
+  /** The tenant that a job has if its `add` names none: that of the job which it replaces. */
+  keptTenant(key: Key, replayOf?: number): string | undefined {
+    return this.#replaceable(key, replayOf)?.tenant;
+  }
+
+  /** True if another tenant has an unfinished job or a schedule under the key. */
+  isOtherTenants(key: Key, tenant: string): boolean {
+    const jobs = [key, scheduleKey(key)].flatMap((each) => this.jobsOf(each));
+    return jobs.some((job) => job.endedAt === undefined && (job.tenant ?? tenant) !== tenant);
+  }
+
+  hold(of: OfTenant, seconds: number): void {
+    this.#holds.set(
+      `${of.messageType} ${of.tenant}`,
+      Math.max(this.heldUntil(of), this.now + seconds * 1000),
+    );
+  }
+
+  heldUntil({ messageType, tenant }: OfTenant): number {
+    return this.#holds.get(`${messageType} ${tenant}`) ?? 0;
+  }
+
   hasWaiting(key: Key): boolean {
     return this.lineOf(key).some(({ state }) => state === 'waiting' || state === 'failed');
   }
 
-  /** A key has one schedule, which keeps its id. Returns that id. */
-  save(key: Key, payload: unknown, newId: string): string {
+  /** A key has one schedule, which keeps its id and its first tenant. Returns that id. */
+  save(key: Key, payload: unknown, newId: string, tenant: string | undefined): string {
     const [schedule] = this.lineOf(scheduleKey(key));
     if (!schedule) {
-      this.add({ ...scheduleKey(key), id: newId, payload, dueAt: this.now });
+      this.add({ ...scheduleKey(key), id: newId, payload, tenant, dueAt: this.now });
       return newId;
     }
+    schedule.tenant ??= tenant;
     // A time that has come is still owed. Any other is forgotten.
     if (schedule.dueAt > this.now && !schedule.hasError)
       Object.assign(schedule, { scheduledAt: undefined, createdAt: this.now });
@@ -145,10 +172,11 @@ export class Ledger {
     return this.#replaceable(key);
   }
 
-  /** What the claims of a type must take: the due head of each key on which no worker holds a lease. */
+  /** What the claims of a type may take: the due head of each key on which no worker holds a lease, unless its tenant is held. */
   claimable(messageType: string): Job[] {
     return this.jobs.filter((job) => {
       if (job.messageType !== messageType || job.endedAt !== undefined || job.dueAt > this.now) return false;
+      if (this.heldUntil(job) > this.now) return false;
       const line = this.lineOf(job);
       return line[0] === job && line.every(({ state }) => state !== 'running');
     });

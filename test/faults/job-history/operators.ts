@@ -51,7 +51,7 @@ export async function runNow(world: World): Promise<void> {
   const { ledger, db } = world;
   const schedule = pickSchedule(world);
   if (!schedule) return;
-  const { id, jobKey, payload, hasError, state } = schedule;
+  const { id, jobKey, payload, tenant, hasError, state } = schedule;
   const key = { messageType: SCHEDULED, jobKey };
   await world.ask({ command: 'requeue', ids: [id], now: true, ...signed });
   const rows = await db.rows('inbox', { message_type: SCHEDULED, partition_key: jobKey });
@@ -59,7 +59,7 @@ export async function runNow(world: World): Promise<void> {
   const isOwed = !hasError && !ledger.unclaimedOf(key);
   world.note(isOwed ? 'run now' : 'run now adds nothing', key);
   expect(added, 'the runs that it has added').toHaveLength(isOwed ? 1 : 0);
-  if (isOwed) ledger.add({ ...key, id: String(added[0].id), payload, dueAt: ledger.now });
+  if (isOwed) ledger.add({ ...key, id: String(added[0].id), payload, tenant, dueAt: ledger.now });
   if (hasError && state === 'waiting') schedule.dueAt = Math.min(schedule.dueAt, ledger.now);
 }
 
@@ -93,7 +93,7 @@ export async function pause(world: World): Promise<void> {
 /** Ends every pause and every outage. */
 export async function recover(world: World): Promise<void> {
   const { paused, unavailable } = world.ledger;
-  for (const messageType of unavailable) await world.db.inbox.markAvailable({ consumer: '', messageType });
+  for (const messageType of unavailable) await world.store.markAvailable({ consumer: '', messageType });
   for (const messageType of paused) await world.ask({ command: 'resume', messageType, by: signed.by });
   paused.clear();
   unavailable.clear();

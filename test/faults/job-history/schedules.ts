@@ -29,15 +29,15 @@ export async function deploy(world: World): Promise<void> {
 }
 
 export async function moveSchedules(world: World, task: ClaimedInboxMessage[]): Promise<void> {
-  const { db, clock, release } = world;
+  const { clock, release } = world;
   const schedule = (payload: unknown) => scheduleOf(payload as Plan, release);
   const lane = scheduleLane(
     { messageType: SCHEDULED, schedule },
-    { store: db.inbox, clock, telemetry: silent },
+    { store: world.store, clock, telemetry: silent },
   );
   const work = lane.workOfClaim()(task);
   await work.prepare();
-  const transaction = await db.inbox.begin(LIMITS);
+  const transaction = await world.store.begin(LIMITS);
   try {
     await work.beforeEnd(transaction);
     await work.end(transaction);
@@ -120,6 +120,7 @@ async function expectRun(
       ...key,
       id: String(added[0].id),
       payload: JSON.parse(claimed.payload),
+      tenant: claimed.tenant,
       dueAt: time,
       scheduledAt: time,
     });

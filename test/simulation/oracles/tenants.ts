@@ -68,6 +68,8 @@ function* dueMessages(world: World, wanted: (type: string) => boolean) {
   }
 }
 
+const isSuspect = ({ received }: Message) => received?.state !== State.Pending || received.lostLeases > 0;
+
 /** A tenant's wait, as one worker sees it. */
 interface Wait {
   readonly since: number;
@@ -94,12 +96,12 @@ export function rounds(world: World): void {
     const before = waits.get(`${process.name} ${messageType}`);
     const after = new Map<string, Wait>();
     waits.set(`${process.name} ${messageType}`, after);
-    for (const { message, isStopped } of dueMessages(world, (type) => type === messageType)) {
-      const place = placeOf(message);
+    const due = dueMessages(world, (type) => type === messageType);
+    for (const [place, own] of Map.groupBy(due, ({ message }) => placeOf(message))) {
+      const [{ message, isStopped }] = own;
       // A slow tenant has to wait, and only the first statement of a claim can take a suspect.
       const isRestrained = (tenants?.allowed?.get(message.tenant ?? null) ?? Infinity) <= 1;
-      const isSuspect = message.received?.state !== State.Pending || message.received.lostLeases > 0;
-      if (isStopped || isRestrained || isSuspect || after.has(place)) continue;
+      if (isStopped || isRestrained || own.some((each) => isSuspect(each.message))) continue;
       const wait = before?.get(place) ?? { since: clock.now, passes: new Map<string, number>() };
       after.set(place, wait);
       if (clock.now < wait.since + unnoticedMs(settings)) continue;
