@@ -45,7 +45,9 @@ export class Turns {
     if (leader) this.#leaders = [leader];
     const { first = this.#suspect } = request.tenants ?? {};
     await this.#walkAndServe({ ...request, tenants: { ...request.tenants, first } }, taken);
-    this.#suspect = taken.alone ? textOrNull(taken.rows[0]?.['tenant']) : undefined;
+    const suspect = taken.alone ? taken.rows[0] : undefined;
+    this.#suspect = suspect && textOrNull(suspect['tenant']);
+    if (suspect) this.#leaders = [suspect['partition_key'] == null ? 'rows' : 'keys'];
   }
 
   async #walkAndServe(request: Request, taken: Taken): Promise<void> {

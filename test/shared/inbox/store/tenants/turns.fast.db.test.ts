@@ -135,6 +135,17 @@ describe.each([
     expect(await claim()).toHaveLength(4);
   });
 
+  // Chance decides with which kind a process begins.
+  it('a suspect that was given back comes before new work of the other kind', { repeats: 3 }, async () => {
+    await add(rowsOf('a'));
+    await db.inbox.claim(claimRequest());
+    await db.expireInboxLeases();
+    const { inbox, claim } = worker();
+    await inbox.release(await claim());
+    await add(rowsOf('a', 1, { partitionKey: keyed ? null : 'k' }));
+    expect(await inbox.claim(claimRequest())).toMatchObject({ alone: true });
+  });
+
   it('a tenant that goes first out of turn does not move the round', async () => {
     await add(...range(5).map((n) => rowsOf(`t${n}`, 7)));
     const { claim } = worker();
