@@ -163,8 +163,8 @@ function tenantHoldsMs(settings: Settings, own: readonly Message[]): number {
 }
 
 /**
- * How many of a worker's claims may serve one tenant while another waits: the rest of the round, and one in which the
- * waiting tenant's message was just being claimed, or cancelled.
+ * How many of a worker's claims may serve one tenant while another waits: one whose walk came before the waiting
+ * tenant's message, and the rest of the round.
  */
 export const MAX_PASSES = 2;
 

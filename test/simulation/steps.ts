@@ -73,11 +73,16 @@ export const STEPS = {
   }),
   'send an import beside other tenants': kind({
     weight: 3,
-    fields: { type: inboxType, keys: oneOf(0, 0, 30), besideKeys: oneOf(0, 30), count: oneOf(2, 5) },
-    async run({ besideKeys, count, ...sending }, world, deployment) {
-      await addJobs(world, deployment, { ...sending, count: 30, tenant: 'acme', inHandler: 'slow' });
-      for (const tenant of TENANTS.many.slice(0, 6))
-        await addJobs(world, deployment, { ...sending, count, tenant, keys: besideKeys, inHandler: 'slow' });
+    fields: {
+      type: inboxType,
+      keys: oneOf(0, 0, 30),
+      besideKeys: oneOf(0, 30),
+      inHandler: oneOf('passes', 'passes', 'slow'),
+    },
+    async run({ besideKeys, ...sending }, world, deployment) {
+      await addJobs(world, deployment, { ...sending, count: 30, tenant: 'acme' });
+      for (const tenant of TENANTS.many)
+        await addJobs(world, deployment, { ...sending, count: 4, tenant, keys: besideKeys });
     },
   }),
   'send trouble for a tenant': kind({

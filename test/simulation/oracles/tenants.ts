@@ -88,7 +88,10 @@ export function rounds(world: World): void {
   world.on('leased', (message) => {
     for (const ofLane of waits.values()) ofLane.delete(placeOf(message));
   });
+  const walkers = new Set<Process>();
+  world.on('stored', ({ method, process }) => method === 'inbox.walkTenants' && walkers.add(process));
   world.on('claimed', ({ messages, alone, probe }, { messageType, tenants }, process) => {
+    const hasWalked = walkers.delete(process);
     // These go out of turn.
     if (alone || probe || tenants?.first !== undefined || messages.length === 0) return;
     if (world.upsetProcesses.has(process) || !world.hasTenants) return;
@@ -104,7 +107,7 @@ export function rounds(world: World): void {
       if (isStopped || isRestrained || own.some((each) => isSuspect(each.message))) continue;
       const wait = before?.get(place) ?? { since: clock.now, passes: new Map<string, number>() };
       after.set(place, wait);
-      if (clock.now < wait.since + unnoticedMs(settings)) continue;
+      if (!hasWalked && clock.now < wait.since + unnoticedMs(settings)) continue;
       const rivals = new Set(served.filter(({ key }) => !key === !message.key).map(nameOf));
       if (rivals.size > 0) wait.passes.delete('the other kind');
       for (const rival of rivals.size > 0 ? rivals : ['the other kind']) {
