@@ -164,9 +164,9 @@ function tenantHoldsMs(settings: Settings, own: readonly Message[]): number {
 
 /**
  * How many of a worker's claims may serve one tenant while another waits: one whose walk came before the waiting
- * tenant's message, and the rest of the round.
+ * tenant's message, and the rest of the round. The other kind, with or without keys, can lead two claims in a row.
  */
-export const MAX_PASSES = 2;
+export const MAX_PASSES = { tenant: 2, kind: 3 };
 
 /** A worker may reuse a slow walk of the ring, or skip a kind that had nothing. Both last for up to 20 calls, or a second. */
 export const unnoticedMs = ({ databaseMs }: Settings) => Math.min(1_000, 40 * databaseMs) + 2 * databaseMs;

@@ -92,7 +92,8 @@ export function rounds(world: World): void {
   world.on('stored', ({ method, process }) => method === 'inbox.walkTenants' && walkers.add(process));
   world.on('claimed', ({ messages, alone, probe }, { messageType, tenants }, process) => {
     const hasWalked = walkers.delete(process);
-    // These go out of turn.
+    // These go out of turn. So does the claim after a suspect, which is then the first of a new count.
+    if (alone || probe) waits.delete(`${process.name} ${messageType}`);
     if (alone || probe || tenants?.first !== undefined || messages.length === 0) return;
     if (world.upsetProcesses.has(process) || !world.hasTenants) return;
     const served = messages.map(({ externalMessageId }) => world.message(externalMessageId));
@@ -113,7 +114,7 @@ export function rounds(world: World): void {
       for (const rival of rivals.size > 0 ? rivals : ['the other kind']) {
         const passes = (wait.passes.get(rival) ?? 0) + 1;
         wait.passes.set(rival, passes);
-        if (passes > MAX_PASSES)
+        if (passes > (rivals.size > 0 ? MAX_PASSES.tenant : MAX_PASSES.kind))
           world.violate('round', `${place} has waited for ${passes} turns of ${rival}`);
       }
     }
