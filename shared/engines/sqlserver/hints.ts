@@ -59,8 +59,10 @@ const filters = {
   inbox_index_ended: '[ProcessedAtUtc] IS NOT NULL AND [State] IN (2, 4)',
   inbox_index_jobs: '[PartitionKey] IS NOT NULL',
   inbox_index_broken: '[PartitionKey] IS NOT NULL AND [ProcessedAtUtc] IS NULL AND [LastError] IS NOT NULL',
+  inbox_index_turns: '[ProcessedAtUtc] IS NULL AND [PartitionKey] IS NULL',
   keys_index_due: '[Blocked] = 0 AND [NextAttemptAtUtc] IS NULL',
   keys_index_waiting: '[Blocked] = 0 AND [NextAttemptAtUtc] IS NOT NULL',
+  keys_index_turns: '[Blocked] = 0',
 } satisfies Partial<Record<IndexId, string>>;
 
 export type FilteredIndex = keyof typeof filters;

@@ -13,6 +13,12 @@ export const now = 'TODATETIMEOFFSET(SYSUTCDATETIME(), 0)';
 /** The same, in milliseconds since 1970. */
 export const nowMs = "DATEDIFF_BIG(millisecond, CONVERT(DATETIME2, '1970-01-01'), SYSUTCDATETIME())";
 
+/** Reads the clock once for all of these statements. That also shortens a text, and 16 KB pin a connection of RDS Proxy. */
+export function atOneTime(statements: string): string {
+  return `
+DECLARE @now DATETIMEOFFSET = ${now};${statements.replaceAll(now, '@now')}`;
+}
+
 /** The earliest instant. A lease that ends then is free. */
 export const never = "CONVERT(DATETIMEOFFSET, '0001-01-01T00:00:00+00:00')";
 
@@ -80,13 +86,19 @@ END CATCH;`;
 }
 
 /**
- * Runs `body` for each digest in a table variable's `column`, in ascending order, with the digest in `variable`. Use it
+ * Runs `body` for each value in a table variable's `column`, in ascending order, with the value in `variable`. Use it
  * to take locks in order: a join promises no order, because the server may prefetch or reorder its lookups.
  */
-export function ascending(table: string, column: string, variable: string, body: string): string {
+export function ascending(
+  table: string,
+  column: string,
+  variable: string,
+  body: string,
+  type = 'BINARY(32)',
+): string {
   const next = `SELECT MIN(a.[${column}]) FROM ${table} AS a`;
   return `
-DECLARE ${variable} BINARY(32) = (${next});
+DECLARE ${variable} ${type} = (${next});
 WHILE ${variable} IS NOT NULL
 BEGIN${body}
   SET ${variable} = (${next} WHERE a.[${column}] > ${variable});

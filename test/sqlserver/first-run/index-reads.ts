@@ -34,6 +34,7 @@ const narrowing: readonly (readonly [index: RegExp, column: string])[] = [
   [/^IX_OutboxMessages_due$/, 'Bucket'],
   [/^IX_OutboxMessages_key$/, 'PartitionKey'],
   [/^IX_Inbox\w+_(?:ready|waiting|due)$/, 'LaneDigest'],
+  [/^IX_Inbox\w+_turns$/, 'TenantDigest'],
   [/^IX_InboxMessages_(?:key|blocking|jobs)$/, 'KeyDigest'],
   [/^IX_InboxMessages_(?:identity|lookup)$/, 'Identity'],
   [/^PK_+OutboxLe/, 'Bucket'],

@@ -160,11 +160,12 @@ SELECT @failures AS [failures], ${bound('MIN')} AS [lowest], ${bound('MAX')} AS 
   return rows[0];
 }
 
-const seconds = (at: string): string =>
+/** The seconds until an instant, or 0 if it has passed. */
+export const secondsUntil = (at: string): string =>
   `CASE WHEN ${at} <= ${now} THEN 0 ELSE DATEDIFF_BIG(millisecond, ${now}, ${at}) / 1000.0E0 END`;
 
 /** Leased rows sit at the front of their index. This many are searched for one that is free. */
-const FRONT_ROWS = 1000;
+export const FRONT_ROWS = 1000;
 
 /**
  * Each part reads the front of one partial index.
@@ -180,8 +181,8 @@ export function nextDueSql(names: Names, digest = lane, found?: string): string 
     UNION ALL ${front(1, next, `${laneRows(names, waiting, digest)} AND ${next} > ${now}`, next)}`;
   const leasedUntil = `COALESCE(CASE WHEN i.[State] = 1 THEN i.[LockedUntilUtc] END, ${never})`;
   const earliest = found
-    ? `CASE WHEN ${found} = 1 THEN 0 ELSE ${seconds('MIN(u.[At])')} END`
-    : seconds('MIN(u.[At])');
+    ? `CASE WHEN ${found} = 1 THEN 0 ELSE ${secondsUntil('MIN(u.[At])')} END`
+    : secondsUntil('MIN(u.[At])');
   return `
 SELECT CASE WHEN p.[Endless] = 1 THEN NULL WHEN d.[S] < p.[S] THEN p.[S] ELSE d.[S] END AS [seconds]
 FROM (
@@ -192,7 +193,7 @@ FROM (
 ) AS d
 CROSS JOIN (
   SELECT COALESCE(MAX(CASE WHEN l.[PausedAtUtc] IS NOT NULL AND l.[PausedUntilUtc] IS NULL THEN 1 ELSE 0 END), 0) AS [Endless],
-    COALESCE(MAX(${seconds('w.[At]')}), 0) AS [S]
+    COALESCE(MAX(${secondsUntil('w.[At]')}), 0) AS [S]
   FROM ${names.inboxLanes} AS l CROSS APPLY (VALUES (l.[PausedUntilUtc]), (l.[UnavailableUntilUtc]), (l.[ThrottledUntilUtc])) AS w ([At])
   WHERE l.[LaneDigest] = ${digest}
 ) AS p

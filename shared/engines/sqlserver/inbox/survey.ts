@@ -6,7 +6,7 @@ import type { Database } from '../driver/database.ts';
 import { dirty, type FilteredIndex, looking, rowsIn, seek } from '../hints.ts';
 import { ownerValues, recordOwner } from '../lane-owners.ts';
 import type { Names } from '../names.ts';
-import { ascending, free, insertMissing, now } from '../sql.ts';
+import { ascending, atOneTime, free, insertMissing, now } from '../sql.ts';
 import { laneIsActive, nextDueSql, noteAgain, policyChanged, probeIsDue } from './lanes.ts';
 
 /** `SurveyStatements` on SQL Server. */
@@ -87,9 +87,8 @@ function surveyLanes(names: Names): string {
     WHEN ${laneIsActive(names, false, '@lane')} AND (@free = 1 OR ${mayBeFree.join('\n    OR ')}) THEN 1 ELSE 0 END;
   SET @seconds = (${nextDueSql(names, '@lane', '@free')});
   INSERT INTO @found ([MessageType], [Due], [Seconds]) VALUES (@type, @due, @seconds);`;
-  // One reading of the clock also keeps the text below the 16 KB that pin a connection of RDS Proxy.
-  return `
-DECLARE @now DATETIMEOFFSET = ${now}, @free BIT, @due BIT, @seconds FLOAT;
-DECLARE @found TABLE ([MessageType] NVARCHAR(200) NOT NULL, [Due] BIT NOT NULL, [Seconds] FLOAT NULL);${eachLane(survey.replaceAll(now, '@now'))}
-SELECT n.[MessageType] AS [message_type], n.[Due] AS [due], n.[Seconds] AS [seconds] FROM @found AS n;`;
+  return atOneTime(`
+DECLARE @free BIT, @due BIT, @seconds FLOAT;
+DECLARE @found TABLE ([MessageType] NVARCHAR(200) NOT NULL, [Due] BIT NOT NULL, [Seconds] FLOAT NULL);${eachLane(survey)}
+SELECT n.[MessageType] AS [message_type], n.[Due] AS [due], n.[Seconds] AS [seconds] FROM @found AS n;`);
 }

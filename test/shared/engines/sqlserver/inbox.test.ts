@@ -37,6 +37,7 @@ describe('each statement of the inbox and of the operators’ commands on SQL Se
       'inbox',
       'keys',
       'inboxLanes',
+      'tenants',
       'receipts',
       'workers',
       'outbox',
@@ -109,7 +110,7 @@ describe('each statement of the inbox and of the operators’ commands on SQL Se
     expect(claims.length).toBeGreaterThanOrEqual(3);
     const [unkeyed, keys] = [
       claims.find(({ text }) => text.includes('i.[PartitionKey] IS NULL')),
-      claims.find(({ text }) => text.startsWith('\nUPDATE k')),
+      claims.find(({ text }) => text.includes('\nUPDATE k')),
     ];
     const locking = claimHint.slice(0, -1);
     expect(unkeyed?.text.split(locking).length, 'both parts of an unkeyed claim').toBe(3);
@@ -196,7 +197,7 @@ describe('each statement of the inbox and of the operators’ commands on SQL Se
     for (const { by, values } of statements) {
       for (const value of values) expect(value instanceof Date, by).toBe(false);
     }
-    for (const file of globSync('shared/engines/sqlserver/{inbox,outbox,operations}/*.ts')) {
+    for (const file of globSync('shared/engines/sqlserver/{inbox,outbox,operations}/**/*.ts')) {
       const source = readFileSync(file, 'utf8');
       expect(source, file).not.toMatch(/GETUTCDATE|new Date/);
     }

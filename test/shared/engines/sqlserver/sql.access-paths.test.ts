@@ -167,7 +167,13 @@ describe('a statement for SQL Server', () => {
 
   it('finds computed columns by their indexes: nothing in their definition can be simplified away', () => {
     const columns = [...migrationSql(names).matchAll(/ADD (\[\w+\]) AS ([^;]*);/g)];
-    expect(columns.map(([, name]) => name)).toEqual(['[Identity]', '[LaneDigest]', '[KeyDigest]']);
+    expect(columns.map(([, name]) => name)).toEqual([
+      '[Identity]',
+      '[LaneDigest]',
+      '[KeyDigest]',
+      '[TenantDigest]',
+      '[TenantDigest]',
+    ]);
     for (const [, name, definition = ''] of columns) {
       expect(definition, name).not.toMatch(/\b(?:CASE|COALESCE|IIF)\b/);
       // SQL Server drops an ISNULL over a column that can't be null, and then knows the definition no longer.

@@ -39,6 +39,26 @@ DECLARE @tenant_grants NVARCHAR(MAX) = (
 ).value('.', 'NVARCHAR(MAX)');
 IF @tenant_grants IS NOT NULL EXEC (@tenant_grants);
 
+-- step: inbox tenant digest
+-- A tenant's place in the ring, which inbox/tenants/ring.ts explains. Like the other digests, it is not persisted.
+IF COL_LENGTH({{inbox_literal}}, N'TenantDigest') IS NULL ALTER TABLE {{inbox}} ADD [TenantDigest] AS {{tenant_digest}};
+
+-- step: keys tenant digest
+IF COL_LENGTH({{keys_literal}}, N'TenantDigest') IS NULL ALTER TABLE {{keys}} ADD [TenantDigest] AS {{tenant_digest}};
+
+-- step: inbox turns, index
+-- Each tenant's unfinished rows without a key, the ready ones first. A claim changes none of these columns.
+IF INDEXPROPERTY(OBJECT_ID({{inbox_literal}}), {{inbox_index_turns_literal}}, 'IndexID') IS NULL
+  CREATE INDEX {{inbox_index_turns}} ON {{inbox}} ([LaneDigest], [TenantDigest], [NextAttemptAtUtc], [Sequence])
+    INCLUDE ([ProcessedAtUtc], [PartitionKey])
+    WHERE [ProcessedAtUtc] IS NULL AND [PartitionKey] IS NULL WITH (ALLOW_PAGE_LOCKS = OFF, {{online}});
+
+-- step: keys turns, index
+IF INDEXPROPERTY(OBJECT_ID({{keys_literal}}), {{keys_index_turns_literal}}, 'IndexID') IS NULL
+  CREATE INDEX {{keys_index_turns}} ON {{keys}} ([LaneDigest], [TenantDigest], [NextAttemptAtUtc], [HeadSequence])
+    INCLUDE ([Blocked])
+    WHERE [Blocked] = 0 WITH (ALLOW_PAGE_LOCKS = OFF, {{online}});
+
 -- step: relaybox_inbox_add, routine b5e81ae8
 -- The add comes before the save, so that it refuses a worker of 0.19.0 before the save stops serving one.
 

@@ -17,7 +17,7 @@ const statements = [...sent, ...routines, { by: 'record a step', text: recordSql
 
 const ofNewOutboxRow = 'LockedUntilUtc ProcessedAtUtc LastError BlocksKey ErasedAtUtc';
 const ofInboxCopy =
-  'LockedUntilUtc LockToken LostLeases FinalAttempt BlocksKey Identity LaneDigest KeyDigest Replays ErasedAtUtc AttemptDueAtUtc AttemptStartedAtUtc TimedReplays';
+  'LockedUntilUtc LockToken LostLeases FinalAttempt BlocksKey Identity LaneDigest KeyDigest TenantDigest Replays ErasedAtUtc AttemptDueAtUtc AttemptStartedAtUtc TimedReplays';
 /** What each INSERT of a message may leave out: columns that are computed, have a default, or are written later. */
 const leftOut = new Map<string, Record<string, string>>([
   [
@@ -45,6 +45,7 @@ const leftOut = new Map<string, Record<string, string>>([
 const absent = [
   /^(?:claim.*|probe) reads token in .*\/lease-keys\.ts$/,
   /^(?:claim.*|probe) reads only_kind in .*\/store\/taken\.ts$/,
+  /^(?:claim.*|probe) reads has_tenants in .*\/(?:lease-keys|store\/taken)\.ts$/,
   /^mark reads (?:next_type|held) in .*\/inbox\/settle\.ts$/,
   /^release reads ended in .*\/store\/settle\.ts$/,
 ];
@@ -113,7 +114,7 @@ describe('the statements and procedures of SQL Server', () => {
   it('select, somewhere, each column that is read on a path that no recorder takes', () => {
     const selected = new Set(statements.flatMap(({ text }) => batchOf(text).results.flat()));
     const files = globSync([
-      `${ENGINE}/{.,outbox,inbox,operations}/*.ts`,
+      `${ENGINE}/{.,outbox,inbox,inbox/tenants,operations}/*.ts`,
       'shared/{operations,{in,out}box/store}/**/*.ts',
     ]);
     const problems = files.flatMap((file) =>
@@ -129,7 +130,7 @@ describe('the statements and procedures of SQL Server', () => {
   });
 
   it('are all recorded', () => {
-    const files = globSync(`${ENGINE}/{.,outbox,inbox,operations}/*.ts`);
+    const files = globSync(`${ENGINE}/{.,outbox,inbox,inbox/tenants,operations}/*.ts`);
     const recorded = statements.map(({ text }) => text).join('\n');
     // `filterOf` puts an alias before each column of a filter.
     const withoutAliases = recorded.replace(/\w+\.\[/g, '[');

@@ -37,7 +37,9 @@ export interface Miss {
 /** Answers one row for each result of a statement, and notes each read of a column that the row lacks. */
 export function selectedOnly(misses: Miss[] = []): Answering {
   return ({ by, text }, [given]) => {
-    const sets = batchOf(text).results.map((columns) => {
+    // A claim returns `has_tenants` in place of its other results.
+    const results = batchOf(text).results.filter(([first]) => first !== 'has_tenants');
+    const sets = results.map((columns) => {
       const row = Object.fromEntries(columns.map((name) => [name, given?.[name] ?? everything[name] ?? 1]));
       const get = (_: unknown, column: string): unknown => {
         // `await` asks every object for `then`.

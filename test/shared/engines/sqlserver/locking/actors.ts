@@ -2,7 +2,7 @@ import type { Sent } from '../../../../support/sqlserver-statements.ts';
 import { locksOf, printed, type Schema } from './locks.ts';
 import type { Actor } from './rules.ts';
 
-const claims = /^(?:due|lease|read|claim|seconds|hold|park|survey|sample|probe$|second consumer)/;
+const claims = /^(?:due|lease|read|claim|seconds|hold|walk|admit|park|survey|sample|probe$|second consumer)/;
 const operators =
   /^(?:status|failed|list|find$|groups|pause|show|trace|requeue|replay|discard|erase|purge|doctor|health|orphans|keys|tenants|traffic|normalise)/;
 

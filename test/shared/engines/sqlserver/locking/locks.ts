@@ -38,6 +38,7 @@ const rowKeys = {
   outbox: 'Id',
   inbox: 'Id|Identity',
   keys: 'KeyDigest',
+  tenants: 'Tenant',
   leases: 'Bucket',
   traffic: 'Digest',
 } as const;

@@ -109,7 +109,7 @@ describe('migrations for SQL Server', () => {
     expect(outbox.length).toBeGreaterThanOrEqual(4);
     for (const text of outbox) expect(text).not.toMatch(/\bWHERE\b/);
     expect(usual).not.toMatch(/\[OutboxMessages\] ADD \[\w+\] AS/);
-    expect(usual.match(/ADD \[\w+\] AS/g)?.length, 'the inbox has some').toBe(3);
+    expect(usual.match(/ADD \[\w+\] AS/g)?.length, 'the inbox and its keys have some').toBe(5);
   });
 
   it('rewrite no table of before: what is added is nullable and has its default later', () => {
