@@ -31,8 +31,7 @@ const differences: readonly { calls: RegExp; postgres?: string[]; sqlServer?: st
   // SQL Server's `bytes` are counted in JavaScript. Only its scan can overtake, and `count` comes from parking that row.
   { calls: /^outbox\.read/, postgres: ['bytes'], sqlServer: ['count', 'overtakes'] },
   // Only PostgreSQL's claims say whether the other kind of message is due.
-  { calls: /^inbox\.claim(?:Unkeyed|Heads)/, postgres: ['only_kind'], sqlServer: ['place'] },
-  { calls: /^inbox\.claim/, sqlServer: ['place'] },
+  { calls: /^inbox\.claim(?:Unkeyed|Heads)/, postgres: ['only_kind'] },
   // Each engine has one box whose Failed messages it must search for.
   { calls: /^operations\.traffic\.ended, outbox/, postgres: ['count'] },
   { calls: /^operations\.traffic\.ended, inbox/, sqlServer: ['count'] },
