@@ -10,7 +10,7 @@ import { type LANE, unblockedKeys, unkeyedRows } from '../lanes.ts';
 export type Lane = Placeholders<(typeof LANE)[number]>;
 
 /** The lowest `bigint`. */
-export const LOWEST = `'-9223372036854775808'::bigint`;
+const LOWEST = `'-9223372036854775808'::bigint`;
 
 /** A tenant's place in the ring. The entries without a tenant have the lowest. */
 export function hashOf(tenant: string): string {

@@ -3,7 +3,7 @@ import type { Placeholders } from '../../driver/statement.ts';
 import type { Names } from '../../names.ts';
 import { LANE, laneIsActive } from '../lanes.ts';
 import { isNotHeld } from './limits.ts';
-import { DUE_AT, HASH, hashOf, LOWEST } from './ring.ts';
+import { DUE_AT, HASH, hashOf } from './ring.ts';
 
 /** The parameters of a search in shares. `shares` is JSON. */
 export const SHARES = [...LANE, 'limit', 'leaseMs', 'source', 'shares'] as const;
@@ -37,14 +37,16 @@ export function inShares(
   const front = (due: string): string => `SELECT * FROM (${query}
       AND ${HASH} = ${hashOf('s.tenant')} AND ${due} AND (${$.source}::text IS NULL OR source::text = ${$.source}::text)
       ORDER BY ${DUE_AT}, ${sequence} LIMIT s.places ${lock}) AS front`;
-  const ready = `${DUE_AT} = '-infinity' AND ${sequence} >= coalesce(s."from", ${LOWEST})`;
+  // Without a start, rows that have no sequence count too. One condition for both cases could not use the index.
+  const ready = `${DUE_AT} = '-infinity'`;
   const waited = `${DUE_AT} > '-infinity' AND ${DUE_AT} <= now()${probing ? ' AND s."from" IS NULL' : ''}`;
   return `
   SELECT own.* FROM (
     SELECT * FROM pg_catalog.json_to_recordset(${$.shares}::json) AS s (tenant text, places bigint, "readyFirst" boolean, "from" bigint)
     WHERE ${laneIsActive(names, $, probing)} AND ${isNotHeld(names, $, 's.tenant')} OFFSET 0
   ) AS s CROSS JOIN LATERAL (
-    SELECT * FROM (${front(ready)}
+    SELECT * FROM (${front(`${ready} AND s."from" IS NULL`)}
+    UNION ALL ${front(`${ready} AND ${sequence} >= s."from"`)}
     UNION ALL ${front(waited)}) AS c
     ORDER BY CASE WHEN s."readyFirst" THEN next_attempt_at_utc END NULLS FIRST, ${queuedAt}, ${sequence} LIMIT s.places
   ) AS own LIMIT ${$.limit}::bigint`;

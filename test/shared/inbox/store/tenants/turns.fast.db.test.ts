@@ -275,6 +275,12 @@ it('probes take rows and keys in turn, even if each runs in a new process', asyn
   expect(probed).toEqual(['k', null, 'k', null, 'k', 'k', null]);
 });
 
+it('a row without a sequence is claimed beside tenants', async () => {
+  await db.inbox.ingest([inboxRow({ tenant: 'a' }), inboxRow({ externalMessageId: 'unnumbered' })]);
+  await db.update('inbox', { sequence: null }, { external_message_id: 'unnumbered' });
+  expect(countsOf(await worker().claim())).toEqual({ a: 1, none: 1 });
+});
+
 it("a key's order comes before turns, and a batch takes no follower of another tenant", async () => {
   await db.inbox.ingest(['a', 'a', 'b', 'a'].map((tenant) => inboxRow({ tenant, partitionKey: 'shared' })));
   const { claim } = worker();
