@@ -49,7 +49,7 @@ export function claimStatements(
     admit: remote('admit', (lane, messages, max) =>
       world.tenants.admit(lane, messages, max).map((token) => ({ lock_token: token })),
     ),
-    secondsToNextTurn: remote('secondsToNextTurn', (lane) => server.secondsToNextTurn(lane)),
+    secondsToNextTurn: remote('secondsToNextTurn', (lane, max) => server.secondsToNextTurn(lane, max)),
     takeProbe: remote('takeProbe', (lane, holdMs) => server.takeProbe(lane, holdMs)),
     markAvailable: remote('markAvailable', (lane) => server.markAvailable(lane)),
     // A run never changes its `onFailedKey`.
@@ -169,12 +169,12 @@ class Server extends MemoryInboxStore {
     });
   }
 
-  secondsToNextTurn(lane: InboxLane): number | undefined {
+  secondsToNextTurn(lane: InboxLane, max: number | undefined): number | undefined {
     const { tenants } = this.#world;
     if (!this.#isActive(lane) || !tenants.hasRows(lane)) return 0;
     const times = [...this.#entries(lane, false), ...this.#entries(lane, true)].map((entry) => {
       if ((entry.nextAt ?? 0) > now()) return Number(entry.nextAt);
-      const { room, growsAt } = tenants.roomOf(lane, tenantOf(entry.row), 'as stored');
+      const { room, growsAt } = tenants.roomOf(lane, tenantOf(entry.row), max);
       if (room <= 0) return growsAt;
       const lease = this.#keyLease(entry.row.partitionKey) ?? this.#ofKey(entry).find(isLeased);
       return Math.max(now(), lease?.lockedUntil ?? 0);

@@ -7,7 +7,6 @@ import { now } from '../../shared/store-suite/memory/record.ts';
 
 interface TenantRow {
   heldUntil: number;
-  max: number | undefined;
   /** The leases that were admitted, some of which may have ended. */
   running: { readonly record: InboxRecord; readonly lockToken: string }[];
 }
@@ -41,16 +40,15 @@ export class TenantTable {
       const live = row.running.filter(isLive);
       const fitting = own.slice(0, Math.max(0, max - live.length));
       const added = fitting.map((each) => ({ ...each, record: this.#inbox.find(each) as InboxRecord }));
-      Object.assign(row, { max, running: [...live, ...added] });
+      row.running = [...live, ...added];
       return fitting.map(({ lockToken }) => lockToken);
     });
   }
 
   /** How many more of the tenant's messages may start, and when that grows. */
-  roomOf({ messageType }: InboxLane, tenant: Tenant, cap: number | undefined | 'as stored') {
+  roomOf({ messageType }: InboxLane, tenant: Tenant, max: number | undefined) {
     const row = this.#types.get(messageType)?.get(tenant);
     if (row && row.heldUntil > now()) return { room: 0, growsAt: row.heldUntil };
-    const max = cap === 'as stored' ? row?.max : cap;
     if (tenant === null || max === undefined) return { room: Infinity, growsAt: Infinity };
     const ends = (row?.running ?? []).filter(isLive).map(({ record }) => record.lockedUntil);
     return { room: max - ends.length, growsAt: Math.min(...ends) };
@@ -58,7 +56,7 @@ export class TenantTable {
 
   #upsert({ messageType }: InboxLane, tenant: Tenant): TenantRow {
     const rows = this.#types.getOrInsert(messageType, new Map());
-    return rows.getOrInsert(tenant, { heldUntil: 0, max: undefined, running: [] });
+    return rows.getOrInsert(tenant, { heldUntil: 0, running: [] });
   }
 }
 

@@ -52,5 +52,5 @@ export interface TenantStatements {
    * For a type whose survey has found something due: the seconds until a claim could take anything, given the holds and
    * caps. It is 0 for an unavailable type, whose probe is then due. Undefined if nothing is pending.
    */
-  secondsToNextTurn(lane: InboxLane): Promise<number | undefined>;
+  secondsToNextTurn(lane: InboxLane, maxPerTenant: number | undefined): Promise<number | undefined>;
 }

@@ -17,8 +17,8 @@ export function tenantStatements(database: Database, names: Names): TenantStatem
       const values = { ...lane, ...leasesOf(messages), tenants: messages.map(({ tenant }) => tenant), max };
       return (await execute(database, admit(names, values))).rows;
     },
-    async secondsToNextTurn(lane) {
-      const { rows } = await execute(database, nextTurn(names, lane));
+    async secondsToNextTurn(lane, maxPerTenant) {
+      const { rows } = await execute(database, nextTurn(names, { ...lane, maxPerTenant }));
       return numberOrUndefined(rows[0]?.['seconds']);
     },
     async holdTenant(lane, { tenant, seconds }) {

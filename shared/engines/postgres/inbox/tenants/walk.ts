@@ -1,5 +1,5 @@
 /** The two statements that walk the ring: for whose turn it is, and for when the next one is. */
-import { statement } from '../../driver/statement.ts';
+import { type Placeholders, statement } from '../../driver/statement.ts';
 import type { Names } from '../../names.ts';
 import { inLane, LANE, laneIsActive } from '../lanes.ts';
 import { joinLimits } from './limits.ts';
@@ -26,7 +26,7 @@ ${waiting(rowQueue(names, $), $.rows, false)} UNION ALL ${waiting(keyQueue(names
  * When a claim could take an entry of each tenant that has a due one, and then when the first later entry is due. A tenant
  * without room answers with the end of its hold or of its first lease, so its backlog costs nothing.
  */
-function turnTimes(names: Names, $: Lane, queue: Queue): string {
+function turnTimes(names: Names, $: Lane & Placeholders<'maxPerTenant'>, queue: Queue): string {
   const { entries, sequence, leasedUntil } = queue;
   const own = `FROM ${entries} AND ${HASH} = w.hash AND ${DUE_AT} <= now()`;
   return `
@@ -34,7 +34,7 @@ function turnTimes(names: Names, $: Lane, queue: Queue): string {
     (SELECT now() ${own} AND ${isFree(queue)} ORDER BY ${DUE_AT} DESC, ${sequence} DESC LIMIT 1),
     (SELECT min(${leasedUntil}) ${own})) END
   FROM (${ring(queue, '0')}) AS w
-  ${joinLimits(names, $, 't.max_running')}
+  ${joinLimits(names, $, `${$.maxPerTenant}::int`)}
   UNION ALL (SELECT next_attempt_at_utc FROM ${entries} AND next_attempt_at_utc > now() ORDER BY 1 LIMIT 1)`;
 }
 
@@ -43,7 +43,7 @@ function turnTimes(names: Names, $: Lane, queue: Queue): string {
  * search. Subtracting from infinity is an error before PostgreSQL 17.
  */
 export const nextTurn = statement({
-  parameters: LANE,
+  parameters: [...LANE, 'maxPerTenant'],
   prepared: true,
   sql: (names, $) => `
 WITH times (at) AS (${turnTimes(names, $, rowQueue(names, $))}

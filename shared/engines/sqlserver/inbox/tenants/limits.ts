@@ -25,8 +25,8 @@ export function isNotHeld(names: Names, tenant: string): string {
  * such a message from a deleted one. While another session has locked the tenant's row, there are none.
  */
 function liveLeases(names: Names): string {
-  return `SELECT g.[id], g.[token], o.[MaxRunning], ISNULL(m.[LockedUntilUtc], DATEADD(second, 1, ${now})) AS [Until]
-  FROM (SELECT t.[MaxRunning], t.[Running] FROM ${tenantRow(names, taking)}) AS o
+  return `SELECT g.[id], g.[token], ISNULL(m.[LockedUntilUtc], DATEADD(second, 1, ${now})) AS [Until]
+  FROM (SELECT t.[Running] FROM ${tenantRow(names, taking)}) AS o
   CROSS APPLY OPENJSON(o.[Running]) WITH ([id] UNIQUEIDENTIFIER, [token] UNIQUEIDENTIFIER) AS g
   INNER LOOP JOIN ${names.inbox} AS e ${peeking} ON e.[Id] = g.[id]
   LEFT LOOP JOIN ${names.inbox} AS m ${taking} ON m.[Id] = g.[id]
@@ -36,12 +36,11 @@ function liveLeases(names: Names): string {
 /**
  * A query for one row about `@tenant`: `Room` is how many more may start, and `RoomAt` is when that grows. `Room` is null if
  * nothing limits the tenant.
- * @param max the cap. By default, it is the one under which the tenant's leases were admitted.
  */
-export function limitsOf(names: Names, max = 'c.[MaxRunning]'): string {
+export function limitsOf(names: Names, max: string): string {
   return `SELECT CASE WHEN h.[Until] > ${now} THEN 0 WHEN @tenant IS NOT NULL THEN ${max} - c.[Running] END AS [Room],
   CASE WHEN h.[Until] > ${now} THEN h.[Until] ELSE c.[FirstEnd] END AS [RoomAt]
-FROM (SELECT COUNT(*) AS [Running], MIN(l.[Until]) AS [FirstEnd], MAX(l.[MaxRunning]) AS [MaxRunning] FROM (${liveLeases(names)}) AS l) AS c
+FROM (SELECT COUNT(*) AS [Running], MIN(l.[Until]) AS [FirstEnd] FROM (${liveLeases(names)}) AS l) AS c
 CROSS JOIN (SELECT ${heldUntil(names)} AS [Until]) AS h`;
 }
 

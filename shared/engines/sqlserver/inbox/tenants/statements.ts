@@ -26,8 +26,9 @@ export function tenantStatements(database: Database, names: Names): TenantStatem
       const values = [digestOf(consumer, messageType), JSON.stringify(leases), max];
       return (await retried(() => database.query(admit(names), values))).rows;
     },
-    async secondsToNextTurn({ consumer, messageType }) {
-      const { rows } = await database.query(nextTurn(names), [digestOf(consumer, messageType)]);
+    async secondsToNextTurn({ consumer, messageType }, maxPerTenant) {
+      const values = [digestOf(consumer, messageType), maxPerTenant ?? null];
+      const { rows } = await database.query(nextTurn(names), values);
       return numberOrUndefined(rows[0]?.['seconds']);
     },
     async holdTenant({ consumer, messageType }, { tenant, seconds }) {

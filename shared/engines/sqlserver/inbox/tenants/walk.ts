@@ -23,9 +23,10 @@ SELECT w.[Tenant] AS [tenant], w.[Keyed] AS [keyed], w.[Room] AS [room] FROM @wa
 const NO_TURN = "'9999-12-31'";
 
 /**
- * `TenantStatements.secondsToNextTurn`. `@next` becomes the earliest time at which a claim could take an entry, and the first
- * tenant that may start now ends the search. A tenant without room answers with the end of its hold or of its first lease,
- * so its backlog costs nothing. The others answer with now, unless all the entries at their front are leased.
+ * `TenantStatements.secondsToNextTurn`, for the cap `@p2`. `@next` becomes the earliest time at which a claim could take an
+ * entry, and the first tenant that may start now ends the search. A tenant without room answers with the end of its hold or
+ * of its first lease, so its backlog costs nothing. The others answer with now, unless all the entries at their front are
+ * leased.
  */
 export function nextTurn(names: Names): string {
   const firstFree = (queue: Queue): string => {
@@ -40,7 +41,7 @@ export function nextTurn(names: Names): string {
   };
   const keepEarlier = 'IF @at < @next SET @next = @at;';
   const timeOfTenant = `
-    SELECT @at = IIF(x.[Room] <= 0, x.[RoomAt], NULL) FROM (${limitsOf(names)}) AS x;
+    SELECT @at = IIF(x.[Room] <= 0, x.[RoomAt], NULL) FROM (${limitsOf(names, 'CONVERT(INT, @p2)')}) AS x;
     IF @at IS NULL ${inKind(firstFree)}
     ${keepEarlier}`;
   const walk = { start: '0x', goesOn: `@next > ${now}`, onlyFree: false };

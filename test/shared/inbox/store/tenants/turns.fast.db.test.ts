@@ -238,6 +238,15 @@ describe.each([
       expect(await other.inbox.secondsToNextDue(lane)).toBe(0);
     });
 
+    it('that was lowered causes no wake while the earlier leases fill it', async () => {
+      await add(rowsOf('a', 1));
+      await worker().claim(capped);
+      await add(rowsOf('a', 1));
+      const { inbox, claim } = worker();
+      expect(await claim({ tenants: { maxPerTenant: 1 } })).toEqual([]);
+      expect(await inbox.secondsToNextDue(lane)).toBeCloseTo(600, -2);
+    });
+
     it('holds when processes claim at once, and the losers use no attempt', async () => {
       await add(rowsOf('a', 20), rowsOf('b', 20));
       const claims = await Promise.all(range(5).map(() => worker().claim(capped)));
