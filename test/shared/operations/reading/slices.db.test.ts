@@ -81,24 +81,21 @@ describe.each(['outbox', 'inbox'] as const)('in the %s', (box) => {
     ['processed', 'oldest', { state: State.Processed, processed_at_utc: secondsFromNow(-60) }],
     ['discarded', 'newest', failedColumns({ state: State.Discarded })],
   ])(
-    'a list of %s messages finds a rare correlation id, a few slices at a time',
+    'a list of %s messages finds a rare correlation id or tenant, a few slices at a time',
     async (state, order, columns) => {
       const rows = Array.from({ length: 60 }, (_, at) => ({
         ...columns,
         id: crypto.randomUUID(),
         correlation_id: at % 20 === 0 ? 'rare' : 'usual',
+        tenant: at % 20 === 0 ? 'rare' : null,
       }));
       await db.insertMany(box, rows);
-      const answers = await inSlices(3000).pages({
-        command: 'list',
-        box,
-        state,
-        order,
-        correlationId: 'rare',
-      });
       const rare = rows.filter((row) => row.correlation_id === 'rare');
-      expect(answers.flatMap(({ messages }) => idsOf(messages)).sort()).toEqual(idsOf(rare).sort());
-      expect(answers).toHaveLength(5);
+      for (const filter of [{ correlationId: 'rare' }, { tenant: 'rare' }]) {
+        const answers = await inSlices(3000).pages({ command: 'list', box, state, order, ...filter });
+        expect(answers.flatMap(({ messages }) => idsOf(messages)).sort()).toEqual(idsOf(rare).sort());
+        expect(answers).toHaveLength(5);
+      }
     },
   );
 });
