@@ -1,4 +1,4 @@
-/** A tenant's messages have one correlation id, whatever their types. */
+/** One correlation id selects messages of every type, and schedules. */
 import { afterAll, afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Rejected } from '../../../shared/index.ts';
 import { closeConnections } from '../../../shared/lambda/runtime/connections.ts';
