@@ -147,7 +147,7 @@ describe('what 0.19.0 has left beside its schedules', () => {
     expect(await read('failed', '--type', type.messageType)).toContain('Old notices');
 
     const [advice] = /(?<=relaybox )discard [^"\n]*/.exec(await read(...words));
-    expect(await read(...advice.split(' '), '--yes')).toBe('1 discarded\n');
+    expect(await read(...advice.split(' '), '--yes')).toMatch(/^1 discarded\n/);
     await box.advance('5m');
     await type.work(hourly);
     expect(type.ran).toEqual(['1:1']);

@@ -174,3 +174,11 @@ test('a removal in one box succeeds, and names what is in the other', async () =
     ),
   ]);
 });
+
+test.each([
+  ['pending', '2 Failed messages in the inbox and 1 Failed message in the outbox'],
+  ['failed', '3 pending messages in the inbox, 1 schedule in the inbox and 1 pending message in the outbox'],
+])('a discard of the %s messages succeeds, and names those in the other state', async (state, words) => {
+  const { code, stdout } = await run(discard('--tenant', 'gym-7', '--state', state));
+  expect([code, stdout]).toEqual([0, expect.stringContaining(`The filters still match ${words}.`)]);
+});

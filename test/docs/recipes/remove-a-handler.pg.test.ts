@@ -45,7 +45,7 @@ test('discarding its pending and Failed messages frees their keys', async () => 
   expect(await outcomes()).toEqual(['failed', 'waiting', 'waiting', 'waiting']);
 
   const runs = await runCommands('change-a-message#If the messages keep coming', '--yes', '--url', box.url);
-  expect(runs.map(({ stdout }) => stdout)).toEqual(['1 discarded\n', '1 discarded\n']);
+  expect(runs).toMatchObject([{ code: 0, stdout: expect.stringMatching(/^2 discarded\n/) }]);
   await box.runUntilIdle({ handlers: [onlyShipped] });
   expect(await outcomes('order.shipped')).toEqual(['processed', 'processed']);
 });
