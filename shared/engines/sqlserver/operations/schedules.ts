@@ -13,7 +13,7 @@ import { besides, by, committed, dirty, rowsIn, seek, writing } from '../hints.t
 import { changeUnderKeys, distinctKeys } from '../inbox/keys.ts';
 import type { Names } from '../names.ts';
 import { idText, iso, isUnclaimed, now, untilError } from '../sql.ts';
-import { asSeen, inTransaction, isBroken } from './shared.ts';
+import { asSeen, inTransaction, isBroken, requeuedNow, withHeader } from './shared.ts';
 
 /** The inbox row `i` is a schedule, or has been one. */
 export const isSchedule = `i.[Source] LIKE N'${jobSource(SCHEDULE_PREFIX)}%' AND i.[PartitionKey] IS NOT NULL`;
@@ -75,6 +75,8 @@ INSERT INTO ${names.inbox} ([Id], [ExternalMessageId], [Consumer], [Source], [Me
 SELECT a.[RunId], ${idText('a.[RunId]')}, a.[Consumer], a.[Source], a.[MessageType], a.[PartitionKey], a.[Payload], a.[CorrelationId],
   a.[Tenant], a.[Headers], ${now}, 0, ${defaults.inboxMaxRetries}
 FROM @asked AS a WHERE a.[Waiting] IS NULL;
+UPDATE i SET [Headers] = ${withHeader('i', ...requeuedNow)}
+FROM @asked AS a INNER LOOP JOIN ${names.inbox} AS i ${writing} ON i.[Id] = a.[Id];
 SELECT ${idText('a.[Id]')} AS [id], ${idText('ISNULL(a.[Waiting], a.[RunId])')} AS [run] FROM @asked AS a;`;
 }
 
