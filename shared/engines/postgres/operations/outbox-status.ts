@@ -1,10 +1,10 @@
+import { waitsSearch } from '../../../operations/port/figures.ts';
 import { replayedSearch } from '../../../operations/port/replays.ts';
 import {
   bucketSearch,
   justExpiredSeconds,
   persistentRetries,
   retriedSearch,
-  waitsSearch,
 } from '../../../operations/reading/status.ts';
 import { type Placeholders, statement } from '../driver/statement.ts';
 import { bucketOf, type Names } from '../names.ts';

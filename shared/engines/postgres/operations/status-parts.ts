@@ -4,6 +4,14 @@ import { paused } from '../outbox/predicates.ts';
 import { iso, NOW_MS } from '../sql.ts';
 import { age, scanLimit } from './shared.ts';
 
+/** The parameters that name several lanes of the inbox. */
+export const TYPES = ['consumers', 'messageTypes'] as const;
+
+/** Those lanes, as the table `l`. */
+export function givenTypes($: Placeholders<(typeof TYPES)[number]>): string {
+  return `unnest(${$.consumers}::text[], ${$.messageTypes}::text[]) AS l (consumer, message_type)`;
+}
+
 /** The breaker, the pause and the owners of `lane_row`. `to_jsonb` also works before the migration that adds `owners`. */
 export const laneState = `lane_row.failures, lane_row.last_error, coalesce(${paused('lane_row')}, false) AS paused,
   ${iso('lane_row.unavailable_since_utc')} AS unavailable_since, ${iso('lane_row.unavailable_until_utc')} AS unavailable_until,

@@ -1,6 +1,28 @@
 import { blockedSearch } from '../../../operations/reading/status.ts';
-import { iso, nowMs, paused } from '../sql.ts';
+import { by, type FilteredIndex, rowsIn } from '../hints.ts';
+import { binary, type Names } from '../names.ts';
+import { iso, now, nowMs, paused } from '../sql.ts';
 import { age, flag, scanLimit } from './shared.ts';
+
+/** Fills `@lanes` with the inbox's lanes in the JSON array `@p1`. */
+export const givenTypes = `
+DECLARE @lanes TABLE ([LaneDigest] BINARY(32) NOT NULL PRIMARY KEY, [Consumer] NVARCHAR(200) NOT NULL, [MessageType] NVARCHAR(200) NOT NULL);
+INSERT INTO @lanes SELECT CONVERT(BINARY(32), g.[digest], 2), g.[consumer], g.[messageType]
+FROM OPENJSON(@p1) WITH ([digest] CHAR(64), [consumer] NVARCHAR(200), [messageType] NVARCHAR(200)) AS g;`;
+
+/** The columns that name the lane `l`. */
+export const typeColumns = 'l.[Consumer] AS [consumer], l.[MessageType] AS [message_type]';
+
+/** The entries `i` of the lane `l` in one index. `next` compares their due time with now. */
+export function ofLane(names: Names, index: FilteredIndex, next?: '<=' | '>'): string {
+  const timed = next ? ` AND i.[NextAttemptAtUtc] ${next} ${now}` : '';
+  return `${rowsIn(names, index, 'i', by)} AND i.[LaneDigest] = l.[LaneDigest]${timed}`;
+}
+
+/** Its Failed rows. That index is on the texts, and the digest tells apart types that differ only in case. */
+export function failedOfLane(names: Names): string {
+  return `${ofLane(names, 'inbox_index_failed')} AND i.[Consumer] = ${binary('l.[Consumer]')} AND i.[MessageType] = ${binary('l.[MessageType]')}`;
+}
 
 /** The breaker, the pause and the owners of `lane_row`. */
 export const laneState = `lane_row.[Failures] AS [failures], lane_row.[LastError] AS [last_error],

@@ -1,12 +1,13 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { postgresNames } from '../../../../../shared/engines/postgres/names.ts';
-import { inboxLanes, inboxStatus } from '../../../../../shared/engines/postgres/operations/inbox-status.ts';
+import { inboxLanes } from '../../../../../shared/engines/postgres/operations/inbox-status.ts';
 import { strandedKeys } from '../../../../../shared/engines/postgres/operations/maintenance.ts';
 import {
   outboxLanes,
   outboxStatus,
 } from '../../../../../shared/engines/postgres/operations/outbox-status.ts';
 import { runnerOn } from '../../../../../shared/engines/postgres/operations/runner.ts';
+import { inboxQuestions } from '../../../../../shared/engines/postgres/operations/status.ts';
 import { countingServer } from '../../../../support/buffers.ts';
 import { createMigratedDatabase } from '../../../../support/migrated.ts';
 
@@ -50,12 +51,13 @@ it('status reads partial indexes only: 200,000 rows of history cost no page', as
   const lanes = {
     consumers: ['', '', 'emails'],
     messageTypes: ['order.placed', 'order.cancelled', 'order.placed'],
+    backlogRows: 10_001,
   };
   for (const { text, values = [] } of [
     outboxLanes(tables, { limit: 500 }),
     outboxStatus(tables, { destinations: ['orders', 'events'] }),
     inboxLanes(tables, { limit: 500 }),
-    inboxStatus(tables, lanes),
+    ...Object.values(inboxQuestions).map((question) => question(tables, lanes)),
   ]) {
     const plan = await planOf(text, values);
     const big = nodes(plan).filter((node) =>
@@ -82,8 +84,9 @@ it('status looks up a waiting job once for its reason, and once for the jobs beh
   await pool.query('ANALYZE inbox_messages, inbox_keys');
   const messageTypes = Array.from({ length: types }, (_, n) => `job.${n}`);
   const lanes = { consumers: messageTypes.map(() => ''), messageTypes, backlogRows: 10_001 };
-  const { text, values = [] } = inboxStatus(tables, lanes);
-  const scans = nodes(await planOf(text, values)).filter((node) => 'Relation Name' in node);
+  const statements = Object.values(inboxQuestions).map((question) => question(tables, lanes));
+  const plans = await Promise.all(statements.map(({ text, values = [] }) => planOf(text, values)));
+  const scans = plans.flatMap(nodes).filter((node) => 'Relation Name' in node);
   const lookups = scans.reduce((sum, node) => sum + Number(node['Actual Loops']), 0);
   expect(lookups / (types * each)).toBeCloseTo(2, 1);
 });
