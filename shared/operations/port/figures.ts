@@ -9,7 +9,23 @@ import { Row } from './rows.ts';
  */
 export const waitsSearch = 1000;
 
+/** A key that is far behind comes first in its queue. So `Operations.busyKeys` reads this many keys, and rows behind each. */
+export const busySearch = { keys: 10, rows: 20 } as const;
+
 export type InboxLane = Extract<LaneName, { box: 'inbox' }>;
+
+/** One tenant's messages of a type, or those without a tenant. */
+export interface Queue {
+  readonly consumer: string;
+  readonly messageType: string;
+  readonly tenant: string | null;
+}
+
+/** A message that is parked behind its key's running head, and waits for nothing else. */
+export interface Follower {
+  readonly lane: InboxLane;
+  readonly seconds: number;
+}
 
 /** Each count stops at the limit of its scan. */
 export interface Figures {
@@ -79,6 +95,10 @@ export interface Parked {
   readonly nextAt: string | null;
   /** The age of the oldest one behind a head that waits. */
   readonly heldSeconds: number | null;
+  /** The longest wait of a `Follower`. */
+  readonly followerSeconds: number | null;
+  /** The inbox has more rows with a key than were read, in whichever lanes. */
+  readonly isCut: boolean;
 }
 
 /** An engine has one statement for each. It returns a row for each type, with its `consumer` and `message_type`. */
@@ -125,6 +145,10 @@ export function outboxFigures(row: Row): Figures {
     parked: parkedIn(row),
     frontSeconds: row.numberOrNull('oldest_due_seconds'),
   };
+}
+
+export function followerIn(row: Row): Follower {
+  return { lane: inboxLaneIn(row), seconds: sumOf(row, 'follower_seconds') };
 }
 
 function inboxLaneIn(row: Row): InboxLane {
@@ -225,5 +249,7 @@ function parkedIn(row: Row): Parked {
     jobs: sumOf(row, 'parked_jobs'),
     nextAt: row.textOrNull('parked_next_at'),
     heldSeconds: row.numberOrNull('held_seconds'),
+    followerSeconds: row.numberOrNull('follower_seconds'),
+    isCut: row.flag('is_cut'),
   };
 }

@@ -4,10 +4,11 @@ import { type Figures, type LaneState, waitsSearch } from '../port/figures.ts';
 import type { Deployment } from '../port/port.ts';
 import { type Count, countLimit, type LaneStatus } from '../responses/index.ts';
 import { isUnreadable } from '../wording/lane-state.ts';
+import type { Ages } from './ages.ts';
 import { wasLeftBy } from './removed.ts';
 import { sharingOf } from './sharing.ts';
 
-export function laneStatus(figures: Figures, deployment: Deployment = {}): LaneStatus {
+export function laneStatus(figures: Figures, ages: Ages, deployment: Deployment): LaneStatus {
   const { lane, state, counts, waits, failed, parked } = figures;
   const { pause, throttled, lastClaimSeconds } = state;
   const isInbox = lane.box === 'inbox';
@@ -18,7 +19,6 @@ export function laneStatus(figures: Figures, deployment: Deployment = {}): LaneS
   const sharing = sharingOf(state);
   const deployed = isInbox && !isUnreadable(lane) ? deployment.isConfigured?.(lane) : undefined;
   const removed = deployed === false && wasLeftBy(deployment, state);
-  const ages = [figures.frontSeconds, waits.keptSeconds].filter((seconds) => seconds !== null);
   return {
     lane,
     known: !isInbox || lastClaimSeconds !== null || pause !== null || isUnreadable(lane) || deployed === true,
@@ -29,11 +29,10 @@ export function laneStatus(figures: Figures, deployment: Deployment = {}): LaneS
     ...(throttled && { throttled }),
     ...rateOf(state),
     due: counted(counts.due, dueOrLeased),
-    oldestDueSeconds: ages.length > 0 ? Math.max(...ages) : null,
+    ...ages,
     ...(waits.retrying && { retrying: waits.retrying }),
     waiting: counted(counts.waiting),
     ...waitsOf(figures),
-    ...(parked.heldSeconds !== null && { heldSeconds: parked.heldSeconds }),
     parked: counted(parked.count, parked.seen),
     ...(parked.heldUp > 0 && { heldUp: parked.heldUp }),
     leased: counted(counts.leased, dueOrLeased),

@@ -1,12 +1,13 @@
-/** The question of `status` about the inbox's parked messages. */
-import { waitsSearch } from '../../../operations/port/figures.ts';
+/** The questions of `status` about the inbox's parked messages. */
+import { busySearch, waitsSearch } from '../../../operations/port/figures.ts';
 import { justDueSeconds, turnSeconds } from '../../../operations/reading/status.ts';
 import { type Placeholders, statement } from '../driver/statement.ts';
 import { inboxFailed, keyIdentity, sameKey } from '../inbox/keys.ts';
+import { DUE_AT, HASH, hashOf, keyQueue } from '../inbox/tenants/ring.ts';
 import type { Names } from '../names.ts';
-import { isKeyedJob, iso } from '../sql.ts';
+import { isKeyedJob, iso, PENDING } from '../sql.ts';
 import { age, keyed, keysDue, keysWaiting, tried, waits } from './shared.ts';
-import { givenTypes, TYPES } from './status-parts.ts';
+import { givenQueues, givenTypes, LANE_OF_QUEUE, TYPES } from './status-parts.ts';
 
 /**
  * The row `i` is parked behind the head of the key `k`, which waits or has only just become due. A replayed row has a due
@@ -14,6 +15,13 @@ import { givenTypes, TYPES } from './status-parts.ts';
  */
 const behindWaitingHead = `NOT k.blocked AND k.head_sequence <> i.sequence AND i.next_attempt_at_utc IS NULL
       AND k.next_attempt_at_utc > now() - interval '${justDueSeconds} seconds'`;
+
+/** The row `i` waits only for the running head of the key `k`. A `jobKey` has no queue, however long its job runs. */
+const behindRunningHead = `NOT k.blocked AND k.locked_until_utc > now() AND i.sequence > k.head_sequence AND i.state = ${PENDING}
+      AND coalesce(i.next_attempt_at_utc <= now(), true) AND NOT ${isKeyedJob('i')}`;
+
+/** Since when it does. Before the head's due time, it waited for that head's retry or `NotYet`. */
+const followerSince = 'greatest(coalesce(i.next_attempt_at_utc, i.created_at_utc), k.next_attempt_at_utc)';
 
 /** The row `i` is not the next to run of the key `k`. A key may lack its row until maintenance repairs it. */
 const isParked = '(k.blocked OR k.head_sequence IS DISTINCT FROM i.sequence)';
@@ -25,7 +33,7 @@ const parkedJob = `i.scheduled AND ${isParked}`;
 const behindOtherType = `k.head_type <> i.message_type
       AND (k.blocked OR k.next_attempt_at_utc IS NOT NULL OR i.created_at_utc < now() - interval '${turnSeconds} seconds')`;
 
-const parkedColumns = `i.consumer, i.message_type, i.source, i.partition_key, i.sequence, i.created_at_utc, i.next_attempt_at_utc,
+const parkedColumns = `i.consumer, i.message_type, i.source, i.partition_key, i.sequence, i.state, i.created_at_utc, i.next_attempt_at_utc,
   ${waits} AND NOT ${tried} AS scheduled`;
 
 /**
@@ -71,15 +79,30 @@ export const inboxParked = statement({
 WITH sample AS MATERIALIZED (SELECT ${parkedColumns} FROM ${names.inbox} AS i WHERE ${keyed} LIMIT ${$.backlogRows}),
 size AS (SELECT count(*) AS total FROM sample),
 behind AS (${behindFirstKeys(names, $)} WHERE (TABLE size) = ${$.backlogRows} LIMIT ${$.backlogRows})
-SELECT * FROM ${givenTypes($)} LEFT JOIN (
+SELECT *, (TABLE size) = ${$.backlogRows} AS is_cut FROM ${givenTypes($)} LEFT JOIN (
   SELECT i.consumer, i.message_type, count(*) FILTER (WHERE ${isParked}) AS parked,
     count(*) FILTER (WHERE ${behindOtherType}) AS held_up, count(*) FILTER (WHERE ${parkedJob}) AS parked_jobs,
     ${iso(`min(i.next_attempt_at_utc) FILTER (WHERE ${parkedJob})`)} AS parked_next_at,
     greatest(max(i.total) FILTER (WHERE NOT ${isKeyedJob('i')}), count(*) FILTER (WHERE i.total IS NULL)) AS parked_seen,
-    ${age(`min(i.created_at_utc) FILTER (WHERE ${behindWaitingHead})`)} AS held_seconds
+    ${age(`min(i.created_at_utc) FILTER (WHERE ${behindWaitingHead})`)} AS held_seconds,
+    ${age(`min(${followerSince}) FILTER (WHERE ${behindRunningHead})`)} AS follower_seconds
   FROM (
     SELECT * FROM sample CROSS JOIN size UNION ALL SELECT *, NULL FROM (TABLE behind EXCEPT TABLE sample) AS b
   ) AS i${withKeys(names)}
   GROUP BY i.consumer, i.message_type
 ) AS parked_rows USING (consumer, message_type)`,
+});
+
+/** `Operations.busyKeys`. */
+export const busyKeys = statement({
+  parameters: ['queues'],
+  sql: (names, $) => `
+SELECT i.consumer, i.message_type, ${age(followerSince)} AS follower_seconds
+FROM ${givenQueues($)} CROSS JOIN LATERAL (
+  SELECT * FROM ${keyQueue(names, LANE_OF_QUEUE).entries} AND ${HASH} = ${hashOf('g.tenant')} AND ${DUE_AT} <= now()
+  ORDER BY ${DUE_AT}, head_sequence LIMIT ${busySearch.keys}
+) AS k CROSS JOIN LATERAL (
+  SELECT i.consumer, i.message_type, i.created_at_utc, i.next_attempt_at_utc FROM ${names.inbox} AS i
+  WHERE ${sameKey('i', 'k')} AND ${keyed} AND ${behindRunningHead} ORDER BY i.sequence LIMIT ${busySearch.rows}
+) AS i`,
 });

@@ -12,6 +12,15 @@ export function givenTypes($: Placeholders<(typeof TYPES)[number]>): string {
   return `unnest(${$.consumers}::text[], ${$.messageTypes}::text[]) AS l (consumer, message_type)`;
 }
 
+/** The `Queue`s in a JSON array, as the table `g`. */
+export function givenQueues($: Placeholders<'queues'>): string {
+  return `ROWS FROM (json_to_recordset(${$.queues}::json) AS (consumer text, "messageType" text, tenant text))
+  AS g (consumer, message_type, tenant)`;
+}
+
+/** The lane of the queue `g`. */
+export const LANE_OF_QUEUE = { consumer: 'g.consumer', messageType: 'g.message_type' } as const;
+
 /** The breaker, the pause and the owners of `lane_row`. `to_jsonb` also works before the migration that adds `owners`. */
 export const laneState = `lane_row.failures, lane_row.last_error, coalesce(${paused('lane_row')}, false) AS paused,
   ${iso('lane_row.unavailable_since_utc')} AS unavailable_since, ${iso('lane_row.unavailable_until_utc')} AS unavailable_until,

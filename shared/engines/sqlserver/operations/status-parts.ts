@@ -1,5 +1,8 @@
+import type { Queue } from '../../../operations/port/figures.ts';
 import { blockedSearch } from '../../../operations/reading/status.ts';
+import { digestHex } from '../digest.ts';
 import { by, type FilteredIndex, rowsIn } from '../hints.ts';
+import { tenantDigest } from '../inbox/tenants/ring.ts';
 import { binary, type Names } from '../names.ts';
 import { iso, now, nowMs, paused } from '../sql.ts';
 import { age, flag, scanLimit } from './shared.ts';
@@ -22,6 +25,27 @@ export function ofLane(names: Names, index: FilteredIndex, next?: '<=' | '>'): s
 /** Its Failed rows. That index is on the texts, and the digest tells apart types that differ only in case. */
 export function failedOfLane(names: Names): string {
   return `${ofLane(names, 'inbox_index_failed')} AND i.[Consumer] = ${binary('l.[Consumer]')} AND i.[MessageType] = ${binary('l.[MessageType]')}`;
+}
+
+/** Fills `@queues` from `@p1`, which `queueValues` makes. */
+export const givenQueues = `
+DECLARE @queues TABLE ([LaneDigest] BINARY(32) NOT NULL, [TenantDigest] BINARY(32) NOT NULL, [Consumer] NVARCHAR(200) NOT NULL,
+  [MessageType] NVARCHAR(200) NOT NULL, [Tenant] NVARCHAR(200) NULL);
+INSERT INTO @queues SELECT CONVERT(BINARY(32), j.[lane], 2), CONVERT(BINARY(32), j.[digest], 2), j.[consumer], j.[messageType], j.[tenant]
+FROM OPENJSON(@p1) WITH ([lane] CHAR(64), [digest] CHAR(64), [consumer] NVARCHAR(200), [messageType] NVARCHAR(200), [tenant] NVARCHAR(200)) AS j;`;
+
+export function queueValues(queues: readonly Queue[]): unknown[] {
+  const given = queues.map((queue) => ({
+    ...queue,
+    lane: digestHex(queue.consumer, queue.messageType),
+    digest: tenantDigest(queue.tenant),
+  }));
+  return [JSON.stringify(given)];
+}
+
+/** The entries `i` of the queue `g` in an index by tenant. */
+export function ofQueue(names: Names, index: 'inbox_index_turns' | 'keys_index_turns'): string {
+  return `${rowsIn(names, index, 'i')} AND i.[LaneDigest] = g.[LaneDigest] AND i.[TenantDigest] = g.[TenantDigest]`;
 }
 
 /** The breaker, the pause and the owners of `lane_row`. */
