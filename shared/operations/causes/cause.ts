@@ -54,6 +54,8 @@ export interface Schedule {
 
 /** A backlog notifies nobody if it will clear within this time. */
 export const DRAIN_SECONDS = 3600;
+/** The time for things to settle after an outage or an operator's change. */
+export const SETTLE_SECONDS = 300;
 /** A `confirmSeconds` that needs one further cycle, however far apart the cycles are. */
 export const NEXT_CYCLE = 1;
 

@@ -79,7 +79,7 @@ export const tableColumns = {
     'unavailable_until_utc',
     'owners',
   ],
-  tenants: ['tenant', 'held_until_utc', 'max_running'],
+  tenants: ['tenant', 'held_until_utc', 'capped_at_utc', 'max_running'],
   receipts: ['digest', 'content_digest', 'received_at_utc'],
   workers: ['worker', 'last_cycle_at_utc'],
   traffic: ['step', 'at_ms', 'kind', 'name', 'bookmark'],

@@ -1,7 +1,8 @@
-/** Maintenance deletes a tenant's row once it has neither a hold nor a live lease. */
+/** Maintenance deletes a tenant's row once it has no hold, no live lease and no due message. */
 import type { IdleTenants } from '../../../operations/changing/repairs.ts';
 import { pageKeys } from '../../../operations/port/walk.ts';
 import { statement } from '../driver/statement.ts';
+import { DUE_AT, HASH, hashOf, keyQueue, type Queue, rowQueue } from '../inbox/tenants/ring.ts';
 import type { Names } from '../names.ts';
 import { PROCESSING } from '../sql.ts';
 import type { StatementRunner } from './runner.ts';
@@ -11,11 +12,20 @@ const identity = columns.join(', ');
 
 /** A condition on the tenant's row `t`. LATERAL with LIMIT keeps each lease one lookup. */
 function isIdle(names: Names): string {
+  const lane = { consumer: 't.consumer', messageType: 't.message_type' };
   return `(t.held_until_utc > now()) IS NOT TRUE AND NOT EXISTS (
   SELECT FROM unnest(t.running_ids, t.running_tokens) AS l (id, token) CROSS JOIN LATERAL (
     SELECT FROM ${names.inbox} AS i
     WHERE i.id = l.id AND i.lock_token = l.token AND i.state = ${PROCESSING} AND i.locked_until_utc > now() LIMIT 1
-  ) AS live)`;
+  ) AS live)
+  AND ${nothingDue(rowQueue(names, lane))}
+  AND ${nothingDue(keyQueue(names, lane))}`;
+}
+
+/** It takes one seek, from the end of the tenant's due entries. */
+function nothingDue({ entries, sequence }: Queue): string {
+  return `(SELECT true FROM ${entries} AND ${HASH} = ${hashOf('t.tenant')} AND ${DUE_AT} <= now()
+    ORDER BY ${DUE_AT} DESC, ${sequence} DESC LIMIT 1) IS NULL`;
 }
 
 const page = statement({

@@ -80,16 +80,19 @@ WITH sample AS MATERIALIZED (SELECT ${parkedColumns} FROM ${names.inbox} AS i WH
 size AS (SELECT count(*) AS total FROM sample),
 behind AS (${behindFirstKeys(names, $)} WHERE (TABLE size) = ${$.backlogRows} LIMIT ${$.backlogRows})
 SELECT *, (TABLE size) = ${$.backlogRows} AS is_cut FROM ${givenTypes($)} LEFT JOIN (
-  SELECT i.consumer, i.message_type, count(*) FILTER (WHERE ${isParked}) AS parked,
+  SELECT i.consumer, i.message_type, head.head_type, head.tenant, count(*) FILTER (WHERE ${isParked}) AS parked,
     count(*) FILTER (WHERE ${behindOtherType}) AS held_up, count(*) FILTER (WHERE ${parkedJob}) AS parked_jobs,
     ${iso(`min(i.next_attempt_at_utc) FILTER (WHERE ${parkedJob})`)} AS parked_next_at,
-    greatest(max(i.total) FILTER (WHERE NOT ${isKeyedJob('i')}), count(*) FILTER (WHERE i.total IS NULL)) AS parked_seen,
+    max(i.total) FILTER (WHERE NOT ${isKeyedJob('i')}) AS parked_seen, count(*) FILTER (WHERE i.total IS NULL) AS beyond_sample,
     ${age(`min(i.created_at_utc) FILTER (WHERE ${behindWaitingHead})`)} AS held_seconds,
     ${age(`min(${followerSince}) FILTER (WHERE ${behindRunningHead})`)} AS follower_seconds
   FROM (
     SELECT * FROM sample CROSS JOIN size UNION ALL SELECT *, NULL FROM (TABLE behind EXCEPT TABLE sample) AS b
   ) AS i${withKeys(names)}
-  GROUP BY i.consumer, i.message_type
+  LEFT JOIN LATERAL (
+    SELECT k.head_type, k.tenant WHERE k.tenant IS NOT NULL AND ((${behindWaitingHead}) OR (${behindRunningHead}))
+  ) AS head ON true
+  GROUP BY 1, 2, 3, 4
 ) AS parked_rows USING (consumer, message_type)`,
 });
 
@@ -97,7 +100,7 @@ SELECT *, (TABLE size) = ${$.backlogRows} AS is_cut FROM ${givenTypes($)} LEFT J
 export const busyKeys = statement({
   parameters: ['queues'],
   sql: (names, $) => `
-SELECT i.consumer, i.message_type, ${age(followerSince)} AS follower_seconds
+SELECT i.consumer, i.message_type, k.head_type, k.tenant, ${age(followerSince)} AS follower_seconds
 FROM ${givenQueues($)} CROSS JOIN LATERAL (
   SELECT * FROM ${keyQueue(names, LANE_OF_QUEUE).entries} AND ${HASH} = ${hashOf('g.tenant')} AND ${DUE_AT} <= now()
   ORDER BY ${DUE_AT}, head_sequence LIMIT ${busySearch.keys}

@@ -1,3 +1,4 @@
+import type { InboxLane } from '../../../operations/port/figures.ts';
 import { blockedSearch } from '../../../operations/reading/status.ts';
 import type { Placeholders } from '../driver/statement.ts';
 import { paused } from '../outbox/predicates.ts';
@@ -6,6 +7,13 @@ import { age, scanLimit } from './shared.ts';
 
 /** The parameters that name several lanes of the inbox. */
 export const TYPES = ['consumers', 'messageTypes'] as const;
+
+export function typeValues(lanes: readonly InboxLane[]): Record<(typeof TYPES)[number], string[]> {
+  return {
+    consumers: lanes.map((lane) => lane.consumer),
+    messageTypes: lanes.map((lane) => lane.messageType),
+  };
+}
 
 /** Those lanes, as the table `l`. */
 export function givenTypes($: Placeholders<(typeof TYPES)[number]>): string {

@@ -1,11 +1,12 @@
-/** Maintenance deletes a tenant's row once it has neither a hold nor a live lease. */
+/** Maintenance deletes a tenant's row once it has no hold, no live lease and no due message. */
 import type { IdleTenants } from '../../../operations/changing/repairs.ts';
 import { rowsOf } from '../../../operations/port/rows.ts';
 import { pageKeys } from '../../../operations/port/walk.ts';
 import { digestFrom } from '../digest.ts';
 import type { InboxDatabase } from '../driver/database.ts';
-import { looking, peeking, reserving, taking } from '../hints.ts';
-import { binary, type Names } from '../names.ts';
+import { dirty, looking, peeking, reserving, rowsIn, seek, taking } from '../hints.ts';
+import { isDue, keyQueue, type Queue, rowQueue } from '../inbox/tenants/ring.ts';
+import { binary, type Names, tenantDigestOf } from '../names.ts';
 import { now } from '../sql.ts';
 import { flag } from './shared.ts';
 
@@ -18,7 +19,15 @@ function isIdle(names: Names): string {
   return `(t.[HeldUntilUtc] IS NULL OR t.[HeldUntilUtc] <= ${now}) AND 0 = (
   SELECT COUNT(*) FROM OPENJSON(t.[Running]) WITH ([id] UNIQUEIDENTIFIER, [token] UNIQUEIDENTIFIER) AS l
   WHERE EXISTS (SELECT 1 FROM ${names.inbox} AS i ${peeking} WHERE i.[Id] = l.[id])
-    AND ISNULL((SELECT IIF(${isLive}, 1, 0) FROM ${names.inbox} AS i ${taking} WHERE i.[Id] = l.[id]), 1) = 1)`;
+    AND ISNULL((SELECT IIF(${isLive}, 1, 0) FROM ${names.inbox} AS i ${taking} WHERE i.[Id] = l.[id]), 1) = 1)
+  AND ${nothingDue(names, rowQueue)}
+  AND ${nothingDue(names, keyQueue)}`;
+}
+
+function nothingDue(names: Names, queue: Queue): string {
+  const { row, turns } = queue;
+  return `NOT EXISTS (SELECT 1 FROM ${rowsIn(names, turns, row, seek, dirty)}
+    AND ${row}.[LaneDigest] = t.[LaneDigest] AND ${row}.[TenantDigest] = ${tenantDigestOf('t.[Tenant]')} AND ${isDue(queue)})`;
 }
 
 /** The rows after the lane's digest `@p1` and the tenant `@p2`. */

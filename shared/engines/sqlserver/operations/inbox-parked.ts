@@ -3,7 +3,7 @@ import { busySearch, waitsSearch } from '../../../operations/port/figures.ts';
 import { justDueSeconds, turnSeconds } from '../../../operations/reading/status.ts';
 import { dirty, seek } from '../hints.ts';
 import type { Names } from '../names.ts';
-import { isKeyedJob, iso, now } from '../sql.ts';
+import { atOneTime, isKeyedJob, iso, now } from '../sql.ts';
 import { age, flag, keyedRows, tried, waits } from './shared.ts';
 import { failedOfLane, givenQueues, givenTypes, ofLane, ofQueue, typeColumns } from './status-parts.ts';
 
@@ -67,17 +67,18 @@ FROM @lanes AS l CROSS APPLY (
 ) AS b;`;
 }
 
-/** How many are parked, and behind what. */
+/** How many are parked, and behind what. The digest tells apart heads whose types differ only in case. */
 export function inboxParked(names: Names, backlogRows: number): string {
-  return `${givenTypes}${keyedSample(names, backlogRows)}
-SELECT ${typeColumns}, p.[Parked] AS [parked], p.[Seen] AS [parked_seen], p.[HeldUp] AS [held_up], p.[Jobs] AS [parked_jobs],
+  return atOneTime(`${givenTypes}${keyedSample(names, backlogRows)}
+SELECT ${typeColumns}, p.[HeadType] AS [head_type], p.[Tenant] AS [tenant], p.[Parked] AS [parked], p.[HeldUp] AS [held_up],
+  p.[Seen] * @sampled AS [parked_seen], p.[Beyond] AS [beyond_sample], p.[Jobs] AS [parked_jobs],
   ${iso('p.[NextAt]')} AS [parked_next_at], ${age('p.[HeldSince]')} AS [held_seconds],
   ${age('p.[FollowerSince]')} AS [follower_seconds], ${flag(`@sampled = ${backlogRows}`)} AS [is_cut]
 FROM @lanes AS l LEFT JOIN (
-  SELECT i.[LaneDigest], SUM(${isParked}) AS [Parked],
+  SELECT i.[LaneDigest], MIN(h.[HeadType]) AS [HeadType], h.[Tenant], SUM(${isParked}) AS [Parked],
     SUM(CASE WHEN ${behindOtherType} THEN 1 ELSE 0 END) AS [HeldUp],
     SUM(${parkedJob}) AS [Jobs], MIN(CASE WHEN ${parkedJob} = 1 THEN i.[NextAttemptAtUtc] END) AS [NextAt],
-    IIF(MAX(i.[Sampled] * (1 - i.[IsJob])) = 1, @sampled, SUM(1 - i.[Sampled])) AS [Seen],
+    MAX(i.[Sampled] * (1 - i.[IsJob])) AS [Seen], SUM(1 - i.[Sampled]) AS [Beyond],
     MIN(CASE WHEN ${behindWaitingHead} THEN i.[CreatedAtUtc] END) AS [HeldSince],
     MIN(CASE WHEN ${behindRunningHead} THEN ${followerSince} END) AS [FollowerSince]
   FROM (
@@ -86,14 +87,18 @@ FROM @lanes AS l LEFT JOIN (
     FROM @keyed AS s GROUP BY s.[LaneDigest], s.[KeyDigest], s.[Sequence], s.[CreatedAtUtc], s.[NextAttemptAtUtc], s.[IsJob]
   ) AS i
   LEFT JOIN ${names.keys} AS k ${dirty} ON k.[KeyDigest] = i.[KeyDigest]
-  GROUP BY i.[LaneDigest]
-) AS p ON p.[LaneDigest] = l.[LaneDigest];`;
+  OUTER APPLY (
+    SELECT k.[LaneDigest], k.[HeadType], k.[Tenant] WHERE k.[Tenant] IS NOT NULL AND ((${behindWaitingHead}) OR (${behindRunningHead}))
+  ) AS h
+  GROUP BY i.[LaneDigest], h.[LaneDigest], h.[Tenant]
+) AS p ON p.[LaneDigest] = l.[LaneDigest];`);
 }
 
 /** `Operations.busyKeys`. */
 export function busyKeys(names: Names): string {
   return `${givenQueues}
-SELECT g.[Consumer] AS [consumer], i.[MessageType] AS [message_type], ${age(followerSince)} AS [follower_seconds]
+SELECT g.[Consumer] AS [consumer], i.[MessageType] AS [message_type], g.[MessageType] AS [head_type], g.[Tenant] AS [tenant],
+  ${age(followerSince)} AS [follower_seconds]
 FROM @queues AS g CROSS APPLY (
   SELECT TOP (${busySearch.keys}) i.[KeyDigest], i.[HeadSequence], i.[NextAttemptAtUtc], i.[LockedUntilUtc]
   FROM ${ofQueue(names, 'keys_index_turns')} ORDER BY i.[NextAttemptAtUtc], i.[HeadSequence]

@@ -1,12 +1,12 @@
 /** The questions of `status` about the inbox. Every scan is bounded. */
 import { NOT_YET_PATTERN } from '../../../core/not-yet.ts';
 import { retiredDays } from '../../../operations/reading/status.ts';
-import { by, type FilteredIndex, rowsIn, seek } from '../hints.ts';
+import { by, dirty, type FilteredIndex, rowsIn, seek } from '../hints.ts';
 import { keptDueSince } from '../inbox/settle.ts';
-import type { Names } from '../names.ts';
+import { type Names, NO_TENANT } from '../names.ts';
 import { free, iso, now, paused } from '../sql.ts';
 import { inboxDueFirst, retrying } from './samples.ts';
-import { age, keyedRows, scanLimit, tried } from './shared.ts';
+import { age, flag, keyedRows, scanLimit, tried } from './shared.ts';
 import {
   blockedKeys,
   failedOfLane,
@@ -18,7 +18,7 @@ import {
 } from './status-parts.ts';
 
 /** When the head of the key `i` was created. */
-const ofHead = (names: Names): string =>
+export const ofHead = (names: Names): string =>
   `(SELECT TOP (1) r.[CreatedAtUtc] FROM ${keyedRows(names, seek)} AND r.[KeyDigest] = i.[KeyDigest] AND r.[Sequence] = i.[HeadSequence])`;
 
 /** Inbox lanes. A type that is only ever parked behind other types is found among the first keyed rows. */
@@ -59,7 +59,7 @@ FROM @lanes AS l
 LEFT JOIN ${names.inboxLanes} AS lane_row ON lane_row.[LaneDigest] = l.[LaneDigest];`;
 }
 
-const freeKey = `i.[LockedUntilUtc] <= ${now}`;
+export const freeKey = `i.[LockedUntilUtc] <= ${now}`;
 
 function counted(from: string, unleased: string, claimed: string, limit: number): string {
   return `(
@@ -75,12 +75,15 @@ export function inboxCounts(names: Names, backlogRows: number): string {
     counted(`${from} AND i.[State] < 2`, free('i'), 'i.[State] = 1', backlogRows);
   const ofKeys = (from: string, limit = backlogRows): string =>
     counted(from, freeKey, 'i.[LockToken] IS NOT NULL', limit);
+  const hasTenant = (index: FilteredIndex): string =>
+    `EXISTS (SELECT 1 FROM ${rowsIn(names, index, 'i', seek, dirty)} AND i.[LaneDigest] = l.[LaneDigest] AND i.[TenantDigest] < ${NO_TENANT})`;
   return `${givenTypes}
 SELECT ${typeColumns},
   ready_rows.[Free] AS [ready_due], ready_rows.[Busy] AS [ready_busy], due_rows.[Free] AS [come_due], due_rows.[Busy] AS [come_busy],
   ready_keys.[Free] AS [keys_due], ready_keys.[Busy] AS [keys_busy], due_keys.[Free] AS [keys_come], due_keys.[Busy] AS [keys_come_busy],
   waiting_keys.[Free] AS [keys_waiting], waiting_keys.[Busy] AS [keys_waiting_busy],
-  ready_rows.[Expired] + due_rows.[Expired] + ready_keys.[Expired] + due_keys.[Expired] AS [expired]
+  ready_rows.[Expired] + due_rows.[Expired] + ready_keys.[Expired] + due_keys.[Expired] AS [expired],
+  ${flag(`${hasTenant('inbox_index_turns')} OR ${hasTenant('keys_index_turns')}`)} AS [has_tenants]
 FROM @lanes AS l
 CROSS APPLY ${ofRows(ofLane(names, 'inbox_index_ready'))} AS ready_rows
 CROSS APPLY ${ofRows(ofLane(names, 'inbox_index_waiting', '<='))} AS due_rows
@@ -96,17 +99,18 @@ const whyItWaits = `CASE WHEN m.[Waits] = 0 THEN NULL WHEN NOT (${tried('m')}) T
 /** Why the messages that are due first have a due time. */
 export function inboxWaits(names: Names): string {
   return `${givenTypes}
-SELECT ${typeColumns}, timed.[Waiting] AS [waiting], timed.[Retries] AS [retries], timed.[Scheduled] AS [waits_scheduled],
+SELECT ${typeColumns}, timed.[Tenant] AS [tenant], timed.[Waiting] AS [waiting], timed.[Retries] AS [retries], timed.[Scheduled] AS [waits_scheduled],
   timed.[NotYet] AS [waits_not_yet], ${iso('timed.[NextAt]')} AS [waits_next_at], ${age('timed.[KeptSince]')} AS [kept_seconds]
 FROM @lanes AS l CROSS APPLY (
-  SELECT SUM(t.[Waits] * (1 - t.[Keyed])) AS [Waiting], SUM(t.[Retrying]) AS [Retries],
+  SELECT t.[Tenant], SUM(t.[Waits] * (1 - t.[Keyed])) AS [Waiting], SUM(t.[Retrying]) AS [Retries],
     SUM(IIF(t.[Why] = 'scheduled', 1, 0)) AS [Scheduled], SUM(IIF(t.[Why] = 'not yet', 1, 0)) AS [NotYet],
     MIN(CASE WHEN t.[Why] IS NOT NULL THEN t.[NextAttemptAtUtc] END) AS [NextAt], MIN(t.[KeptSince]) AS [KeptSince]
   FROM (
     SELECT m.[Waits], m.[Keyed], m.[NextAttemptAtUtc], ${whyItWaits} AS [Why],
-      CASE WHEN ${retrying('inbox', 'm')} THEN 1 ELSE 0 END AS [Retrying], ${keptDueSince('m')} AS [KeptSince]
+      CASE WHEN ${retrying('inbox', 'm')} THEN 1 ELSE 0 END AS [Retrying], ${keptDueSince('m')} AS [KeptSince],
+      CASE WHEN ${keptDueSince('m')} IS NOT NULL THEN m.[Tenant] END AS [Tenant]
     FROM ${inboxDueFirst(names, 'l.[LaneDigest]', scanLimit)} AS m
-  ) AS t
+  ) AS t GROUP BY t.[Tenant]
 ) AS timed;`;
 }
 
@@ -125,13 +129,13 @@ FROM @lanes AS l CROSS APPLY (
 /** How long the first message that a worker could take has been due. Each of four indexes has a front. */
 export function inboxFront(names: Names): string {
   const first = (from: string, unleased: string, order = 'i.[NextAttemptAtUtc]', since = order): string =>
-    `SELECT * FROM (SELECT TOP (1) ${since} AS [Since] FROM ${from} AND ${unleased} ORDER BY ${order}) AS s`;
+    `SELECT * FROM (SELECT TOP (1) ${since} AS [Since], i.[Tenant] FROM ${from} AND ${unleased} ORDER BY ${order}) AS s`;
   return `${givenTypes}
-SELECT ${typeColumns}, ${age('front.[Since]')} AS [oldest_due_seconds]
-FROM @lanes AS l CROSS APPLY (SELECT MIN(t.[Since]) AS [Since] FROM (
+SELECT ${typeColumns}, ${age('front.[Since]')} AS [oldest_due_seconds], front.[Tenant] AS [tenant]
+FROM @lanes AS l CROSS APPLY (SELECT TOP (1) t.[Since], t.[Tenant] FROM (
   ${first(ofLane(names, 'inbox_index_ready'), free('i'), 'i.[Sequence]', 'i.[CreatedAtUtc]')}
   UNION ALL ${first(ofLane(names, 'inbox_index_waiting', '<='), free('i'))}
   UNION ALL ${first(ofLane(names, 'keys_index_due'), freeKey, 'i.[HeadSequence]', ofHead(names))}
   UNION ALL ${first(ofLane(names, 'keys_index_waiting', '<='), freeKey)}
-) AS t) AS front;`;
+) AS t WHERE t.[Since] IS NOT NULL ORDER BY t.[Since]) AS front;`;
 }

@@ -12,7 +12,7 @@ export function isNotHeld(names: Names, $: Lane, tenant: string): string {
 }
 
 /** The leases `r` that the tenant's row `t` lists. `until` is null for those that have ended. It takes one lookup each. */
-function listedLeases(names: Names): string {
+export function listedLeases(names: Names): string {
   return `(SELECT r.*, (SELECT i.locked_until_utc FROM ${names.inbox} AS i
         WHERE i.id = r.id AND i.lock_token = r.token AND i.state = ${PROCESSING} AND i.locked_until_utc > now()) AS until
       FROM unnest(t.running_ids, t.running_tokens) AS r (id, token) OFFSET 0) AS r`;
@@ -45,7 +45,7 @@ WHERE t.held_until_utc IS NULL OR t.held_until_utc < EXCLUDED.held_until_utc`,
 
 /**
  * `TenantStatements.admit`. Each tenant's row keeps its live leases, and takes new ones up to the cap. All instances lock
- * the rows in one order, so they cannot deadlock.
+ * the rows in one order, so they cannot deadlock. It notes when the cap is reached, because `status` may look between two claims.
  *
  * After a wait for its lock, the update sees the row's newest version, but the messages as of its own snapshot. A lease
  * that was admitted since then may be missing from that snapshot, so it counts as live without a lookup.
@@ -59,13 +59,14 @@ export const admit = statement({
           WHERE ${inLane($)} AND seen.tenant::text = t.tenant::text)`;
     return `
 WITH admitted AS (
-  INSERT INTO ${names.tenants} AS t (consumer, message_type, tenant, max_running, running_ids, running_tokens)
-  SELECT ${$.consumer}::text, ${$.messageType}::text, tenant, ${$.max}::int,
+  INSERT INTO ${names.tenants} AS t (consumer, message_type, tenant, max_running, capped_at_utc, running_ids, running_tokens)
+  SELECT ${$.consumer}::text, ${$.messageType}::text, tenant, ${$.max}::int, CASE WHEN count(*) >= ${$.max}::int THEN now() END,
     (array_agg(id ORDER BY n))[:${$.max}::int], (array_agg(token ORDER BY n))[:${$.max}::int]
   FROM unnest(${$.tenants}::text[], ${$.ids}::uuid[], ${$.tokens}::uuid[]) WITH ORDINALITY AS g (tenant, id, token, n)
   GROUP BY tenant ORDER BY tenant
-  ON CONFLICT (consumer, message_type, tenant) DO UPDATE SET max_running = EXCLUDED.max_running, (running_ids, running_tokens) = (
-    SELECT array_agg(id ORDER BY place), array_agg(token ORDER BY place) FROM (
+  ON CONFLICT (consumer, message_type, tenant) DO UPDATE SET max_running = EXCLUDED.max_running, (capped_at_utc, running_ids, running_tokens) = (
+    SELECT CASE WHEN count(*) >= EXCLUDED.max_running THEN now() ELSE t.capped_at_utc END,
+      array_agg(id ORDER BY place), array_agg(token ORDER BY place) FROM (
       SELECT *, row_number() OVER (ORDER BY n) AS place FROM (
         SELECT id, token, 0 AS n FROM ${listedLeases(names)}
         WHERE until IS NOT NULL OR ${isInSnapshot} IS NOT TRUE

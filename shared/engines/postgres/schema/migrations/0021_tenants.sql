@@ -38,11 +38,13 @@ END $relaybox$;
 -- step: tenants
 -- A tenant of a type that is held or capped. No producer writes here. `running_ids` and `running_tokens` are the leases
 -- that were last admitted under the cap. Only those that still last count, so a completion writes nothing here.
+-- A tenant's wait counts from the end of its last hold, and from the last admission that reached its cap.
 CREATE TABLE IF NOT EXISTS {{schema}}.inbox_tenants (
   consumer       varchar(200) NOT NULL,
   message_type   varchar(200) NOT NULL,
   tenant         varchar(200) NOT NULL,
   held_until_utc timestamptz  NULL,
+  capped_at_utc  timestamptz  NULL,
   max_running    integer      NULL,
   running_ids    uuid[]       NULL,
   running_tokens uuid[]       NULL,

@@ -65,6 +65,7 @@ UPDATE t SET [HeldUntilUtc] = @until FROM ${tenantRow(names, writing)} AND ISNUL
  * `TenantStatements.admit`, for the leases in the JSON array `@p2` and the cap `@p3`. Each tenant's row keeps its live leases,
  * and takes new ones up to the cap. All instances lock the rows in one order, and wait for nothing else, so they cannot
  * deadlock. The leases are read after the lock, in a statement of their own, so that it sees those of the last holder.
+ * It notes when the cap is reached, because `status` may look between two claims.
  */
 export function admit(names: Names): string {
   const tenant = `[Tenant] NVARCHAR(200) COLLATE ${BINARY} NOT NULL`;
@@ -75,7 +76,9 @@ export function admit(names: Names): string {
   IF @room > 0 INSERT INTO @running ([Tenant], [id], [token])
     SELECT TOP (@room) @tenant, w.[id], w.[token] FROM @claimed AS w WHERE w.[Tenant] = @tenant ORDER BY w.[Place];
   SET @json = (SELECT a.[id], a.[token] FROM @running AS a WHERE a.[Tenant] = @tenant FOR JSON PATH);
-  UPDATE t SET [MaxRunning] = @p3, [Running] = @json FROM ${tenantRow(names, writing)};`;
+  SET @room = @p3 - (SELECT COUNT(*) FROM @running AS a WHERE a.[Tenant] = @tenant);
+  UPDATE t SET [MaxRunning] = @p3, [Running] = @json, [CappedAtUtc] = CASE WHEN @room <= 0 THEN ${now} ELSE t.[CappedAtUtc] END
+  FROM ${tenantRow(names, writing)};`;
   return `
 DECLARE @locked INT, @room INT, @json NVARCHAR(MAX);
 DECLARE @running TABLE (${tenant}, ${lease});

@@ -53,7 +53,7 @@ export function entriesIn(names: Names, queue: Queue, index: FilteredIndex, hint
   return `${rowsIn(names, index, queue.row, seek, hint)} AND ${queue.row}.[LaneDigest] = ${lane}`;
 }
 
-function isDue({ row }: Queue): string {
+export function isDue({ row }: Queue): string {
   return `(${row}.[NextAttemptAtUtc] IS NULL OR ${row}.[NextAttemptAtUtc] <= ${now})`;
 }
 

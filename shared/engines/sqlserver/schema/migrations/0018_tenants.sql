@@ -18,11 +18,13 @@ IF COL_LENGTH({{outbox_archive_literal}}, N'Tenant') IS NULL ALTER TABLE {{outbo
 -- step: tenants
 -- A tenant of a type that is held or capped. No producer writes here. Running lists the leases that were last admitted
 -- under the cap, as JSON. Only those that still last count, so a completion writes nothing here.
+-- A tenant's wait counts from the end of its last hold, and from the last admission that reached its cap.
 IF OBJECT_ID({{tenants_literal}}) IS NULL
   CREATE TABLE {{tenants}} (
     [LaneDigest]    BINARY(32)     NOT NULL,
     [Tenant]        NVARCHAR(200)  COLLATE {{binary}} NOT NULL,
     [HeldUntilUtc]  DATETIMEOFFSET NULL,
+    [CappedAtUtc]   DATETIMEOFFSET NULL,
     [MaxRunning]    INT            NULL,
     [Running]       NVARCHAR(MAX)  NULL,
     PRIMARY KEY CLUSTERED ([LaneDigest], [Tenant]) WITH (ALLOW_PAGE_LOCKS = OFF)
