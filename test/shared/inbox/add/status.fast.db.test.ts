@@ -103,6 +103,17 @@ describe('get', () => {
     expect(await get({ id: message.rowId })).toMatchObject({ state: 'discarded' });
   });
 
+  it('says that a job is throttled while its own tenant is held in its type', async () => {
+    await add(job(1, { tenant: 'acme' }));
+    await db.inbox.holdTenant?.(lane, { tenant: 'Acme', seconds: DAY });
+    await db.inbox.holdTenant?.({ ...lane, messageType: 'other' }, { tenant: 'acme', seconds: DAY });
+    expect(await get()).not.toHaveProperty('obstacle');
+    await db.inbox.holdTenant?.(lane, { tenant: 'acme', seconds: DAY });
+    expect(await get()).toMatchObject({ state: 'waiting', obstacle: 'throttled' });
+    await ask({ command: 'resume', messageType: 'renew' });
+    expect(await get()).not.toHaveProperty('obstacle');
+  });
+
   it("answers a list in its order, and sees its own transaction's adds", async () => {
     const [replaced] = await add(job(1));
     const answers = await committed(async (tx) => {

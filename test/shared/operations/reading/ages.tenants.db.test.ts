@@ -34,7 +34,7 @@ describe.each([{}, { partitionKey: 'k' }])('a tenant with messages of two days: 
     await throttle();
     await db.update('inboxLanes', { last_claim_at_utc: secondsFromNow(-HOUR) });
     expect(await hours()).toBeNull();
-    expect(troublesOf(await lane())).toEqual([]);
+    expect(troublesOf(await lane())).toEqual(['held tenants']);
     expect((await ask({ command: 'health' })).checks).toContainEqual(
       expect.objectContaining({ name: 'flow', ok: true }),
     );

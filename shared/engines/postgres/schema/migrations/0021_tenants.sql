@@ -93,4 +93,4 @@ CREATE INDEX CONCURRENTLY IF NOT EXISTS {{keys_index_turns}} ON {{schema}}.inbox
 
 -- step: relaybox_inbox_cancel, routine 95a13c36
 
--- step: relaybox_inbox_get, routine 9f3c5ab7
+-- step: relaybox_inbox_get, routine 208c7e2b

@@ -22,7 +22,8 @@ BEGIN
   DECLARE @rows TABLE ([Id] UNIQUEIDENTIFIER NOT NULL PRIMARY KEY, [ExternalMessageId] NVARCHAR(300) NOT NULL,
     [Consumer] NVARCHAR(200) NULL, [MessageType] NVARCHAR(200) NOT NULL, [KeyDigest] BINARY(32) NULL, [Sequence] BIGINT NULL,
     [State] NVARCHAR(20) NOT NULL, [Attempts] BIGINT NOT NULL, [DueMs] BIGINT NOT NULL, [EndedMs] BIGINT NULL, [IsSchedule] BIT NOT NULL,
-    [IsBroken] BIT NOT NULL, [Progress] NVARCHAR(4000) NULL, [ScheduledAt] DATETIMEOFFSET NULL, [LaneDigest] BINARY(32) NULL, [Obstacle] NVARCHAR(20) NULL);
+    [IsBroken] BIT NOT NULL, [Progress] NVARCHAR(4000) NULL, [ScheduledAt] DATETIMEOFFSET NULL, [LaneDigest] BINARY(32) NULL, [Obstacle] NVARCHAR(20) NULL,
+    [Tenant] NVARCHAR(200) COLLATE {{binary}} NULL);
 
   -- A lock timeout would otherwise end only its own statement.
   BEGIN TRY
@@ -59,7 +60,7 @@ BEGIN
       IF @@ROWCOUNT = 0 AND @tries > 0 BREAK;
 
       INSERT INTO @rows ([Id], [ExternalMessageId], [Consumer], [MessageType], [KeyDigest], [Sequence], [State], [Attempts], [DueMs],
-        [EndedMs], [IsSchedule], [IsBroken], [Progress], [ScheduledAt])
+        [EndedMs], [IsSchedule], [IsBroken], [Progress], [ScheduledAt], [Tenant])
       SELECT i.[Id], i.[ExternalMessageId], i.[Consumer], i.[MessageType], i.[KeyDigest], i.[Sequence],
         CASE WHEN i.[State] = 2 THEN N'processed' WHEN i.[State] = 3 THEN N'failed' WHEN i.[State] = 4 THEN N'discarded'
           WHEN i.[FinalAttempt] IS NOT NULL OR (i.[State] = 1 AND i.[LockedUntilUtc] > @now) THEN N'running' ELSE N'waiting' END,
@@ -70,7 +71,8 @@ BEGIN
         IIF(i.[PartitionKey] IS NOT NULL AND i.[Source] COLLATE {{binary}} LIKE N'relaybox-job:relaybox.schedule:%', 1, 0),
         IIF(i.[LastError] LIKE N'The schedule of % has no next time: %', 1, 0),
         JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-schedule"'),
-        TRY_CONVERT(DATETIMEOFFSET, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-scheduled-at"'))
+        TRY_CONVERT(DATETIMEOFFSET, JSON_VALUE(CASE WHEN ISJSON(i.[Headers]) = 1 THEN i.[Headers] END, '$."relaybox-scheduled-at"')),
+        i.[Tenant]
       FROM (SELECT a.[Id] FROM @asked AS a WHERE a.[Id] IS NOT NULL EXCEPT SELECT r.[Id] FROM @rows AS r) AS u
       INNER LOOP JOIN {{inbox}} AS i WITH (READCOMMITTED, ROWLOCK, FORCESEEK) ON i.[Id] = u.[Id];
       SET @tries += 1;
@@ -101,6 +103,10 @@ BEGIN
       WHEN l.[UnavailableUntilUtc] IS NOT NULL THEN N'unavailable' WHEN l.[ThrottledUntilUtc] > @now THEN N'throttled' END
     FROM @rows AS r INNER LOOP JOIN {{inbox_lanes}} AS l WITH (READCOMMITTED, ROWLOCK, FORCESEEK) ON l.[LaneDigest] = r.[LaneDigest]
     WHERE r.[Obstacle] IS NULL;
+
+    UPDATE r SET [Obstacle] = N'throttled'
+    FROM @rows AS r INNER LOOP JOIN {{tenants}} AS t WITH (READCOMMITTED, ROWLOCK, FORCESEEK) ON t.[LaneDigest] = r.[LaneDigest] AND t.[Tenant] = r.[Tenant]
+    WHERE r.[Obstacle] IS NULL AND t.[HeldUntilUtc] > @now;
   END TRY
   BEGIN CATCH
     THROW;
