@@ -5,6 +5,7 @@ import type { Deployment, Operations } from '../port/port.ts';
 import { ofSharedTables } from '../reading/sharing.ts';
 import { statusWithThroughput } from '../reading/throughput.ts';
 import type { Finding, LaneCheckName, LaneFindings, StatusResponse } from '../responses/index.ts';
+import { withClearing } from '../traffic/clearing.ts';
 import { LATE_SECONDS } from '../wording/diagnosis.ts';
 import { ofAlikeFailures } from './alike-failures.ts';
 import { relaysOf } from './cycles.ts';
@@ -38,12 +39,18 @@ export function laneChecks(
   return Object.entries(looks).map(([check, look]) => ({ check, look }));
 }
 
+/** What the checks judge. Without the throughput, a worker that works through a backlog would look like one that is stuck. */
+export async function figuresToJudge(store: Operations, deployment: Deployment): Promise<SampledStatus> {
+  const { lanes, more } = await statusWithThroughput(store, deployment);
+  return await withReasons(store, { lanes: await withClearing(store, lanes), more });
+}
+
 /** The lanes' figures, with the findings that follow from these very figures. */
 export async function statusWithFindings(
   store: Operations,
   deployment: Deployment,
 ): Promise<StatusResponse & LaneFindings> {
-  const sampled = await withReasons(store, await statusWithThroughput(store, deployment));
+  const sampled = await figuresToJudge(store, deployment);
   const findings: Finding[] = [];
   for (const { check, look } of laneChecks(store, deployment, async () => sampled)) {
     const found = await look().catch((error: unknown) => [couldNotRun(error)]);

@@ -1,5 +1,5 @@
 /** When a backlog will be gone. It runs in the browser too: import nothing from Node. */
-import { backlogLimit, type TrafficPoint, type TrafficResponse } from '../responses/index.ts';
+import { backlogLimit, type Clearing, type TrafficPoint, type TrafficResponse } from '../responses/index.ts';
 import { amount, duration } from './format.ts';
 import { overTime } from './traffic.ts';
 
@@ -13,12 +13,6 @@ const FALLS = 3;
 const EXPLAINED = { ofEach: 0.6, ofAll: 0.85 };
 
 type Sample = TrafficPoint & { readonly backlog: number };
-
-export interface Clearing {
-  readonly backlog: number;
-  readonly fallPerMinute: number;
-  readonly seconds: number;
-}
 
 /**
  * Null unless the backlog fell in each of the last three samples, and processed messages explain that. A backlog also
