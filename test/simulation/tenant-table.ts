@@ -11,7 +11,7 @@ interface TenantRow {
   running: { readonly record: InboxRecord; readonly lockToken: string }[];
 }
 
-/** `inbox_tenants`, with a row for each tenant of a type that has been held or capped. */
+/** `relaybox_tenants`, with a row for each tenant of a type that has been held or capped. */
 export class TenantTable {
   readonly #inbox: InboxTables;
   readonly #types = new Map<string, Map<Tenant, TenantRow>>();

@@ -49,10 +49,10 @@ async function hold(shop: Shop): Promise<void> {
   const payload = { line: 'throttled', n: 0, throttles: true };
   await shop.add(today, 'inbox', [{ messageType: 'job', tenant: 'held', payload }]);
   await handlerOf(shop, today, 'job')();
-  await untilRow(shop, "SELECT FROM inbox_tenants WHERE tenant = 'held' AND held_until_utc > now()");
+  await untilRow(shop, "SELECT FROM relaybox_tenants WHERE tenant = 'held' AND held_until_utc > now()");
 }
 
-const endHold = ({ pool }: Shop) => pool.query('UPDATE inbox_tenants SET held_until_utc = now()');
+const endHold = ({ pool }: Shop) => pool.query('UPDATE relaybox_tenants SET held_until_utc = now()');
 const maintain = (shop: Shop) => maintainFor(postgresAdmin)({ settings: shop.settingsOf('maintain') })({});
 
 /** Starts a version's relay, ingest and handlers. The result stops them, and rejects if an invocation has failed. */

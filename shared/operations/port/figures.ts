@@ -33,7 +33,7 @@ export interface Follower extends Age {
   readonly lane: InboxLane;
 }
 
-/** A queue's front, and what `inbox_tenants` stores about it. */
+/** A queue's front, and what `relaybox_tenants` stores about it. */
 export interface QueueFigures {
   readonly queue: Queue;
   /** How long its first message without a lease has been due. */

@@ -83,14 +83,14 @@ test('advance ages the messages that have a tenant, and no others', async () => 
 test("advance moves a tenant's hold, and reset forgets it", async () => {
   await box.query(
     ofEngine({
-      postgres: "INSERT INTO inbox_tenants VALUES ('', 'sync', 'a', now() + interval '1 hour')",
-      sqlserver: `INSERT INTO InboxTenants (LaneDigest, Tenant, HeldUntilUtc)
+      postgres: "INSERT INTO relaybox_tenants VALUES ('', 'sync', 'a', now() + interval '1 hour')",
+      sqlserver: `INSERT INTO RelayboxTenants (LaneDigest, Tenant, HeldUntilUtc)
         VALUES (0x${digestOf('', 'sync').toString('hex')}, N'a', DATEADD(hour, 1, SYSDATETIMEOFFSET()))`,
     }),
   );
   const holds = ofEngine({
-    postgres: 'SELECT (held_until_utc > now())::int AS held FROM inbox_tenants',
-    sqlserver: 'SELECT IIF(HeldUntilUtc > SYSDATETIMEOFFSET(), 1, 0) AS held FROM InboxTenants',
+    postgres: 'SELECT (held_until_utc > now())::int AS held FROM relaybox_tenants',
+    sqlserver: 'SELECT IIF(HeldUntilUtc > SYSDATETIMEOFFSET(), 1, 0) AS held FROM RelayboxTenants',
   });
   const found = [];
   for (const step of [() => box.advance('30m'), () => box.advance('31m'), () => box.reset()])

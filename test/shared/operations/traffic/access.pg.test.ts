@@ -98,7 +98,7 @@ test('a trace works before the migration', async () => {
 });
 
 test.each([
-  ['ALL TABLES', [/new table .*relaybox_traffic.* new table .*inbox_tenants.* and the new columns/]],
+  ['ALL TABLES', [/new table .*relaybox_traffic.* new table .*relaybox_tenants.* and the new columns/]],
   ['TABLE inbox_messages', [/carry the new columns of \S+inbox_messages"?\. /]],
   ['TABLE deals, outbox_messages', [/carry the new columns of \S+outbox_messages"?\. /]],
   ['TABLE deals', undefined],

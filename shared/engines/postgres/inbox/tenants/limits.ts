@@ -1,4 +1,4 @@
-/** A tenant's hold and cap, which `inbox_tenants` stores. */
+/** A tenant's hold and cap, which `relaybox_tenants` stores. */
 import { statement } from '../../driver/statement.ts';
 import type { Names } from '../../names.ts';
 import { PROCESSING } from '../../sql.ts';

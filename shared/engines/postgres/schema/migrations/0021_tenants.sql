@@ -39,7 +39,7 @@ END $relaybox$;
 -- A tenant of a type that is held or capped. No producer writes here. `running_ids` and `running_tokens` are the leases
 -- that were last admitted under the cap. Only those that still last count, so a completion writes nothing here.
 -- A tenant's wait counts from the end of its last hold, and from the last admission that reached its cap.
-CREATE TABLE IF NOT EXISTS {{schema}}.inbox_tenants (
+CREATE TABLE IF NOT EXISTS {{schema}}.relaybox_tenants (
   consumer       varchar(200) NOT NULL,
   message_type   varchar(200) NOT NULL,
   tenant         varchar(200) NOT NULL,
@@ -93,4 +93,4 @@ CREATE INDEX CONCURRENTLY IF NOT EXISTS {{keys_index_turns}} ON {{schema}}.inbox
 
 -- step: relaybox_inbox_cancel, routine 95a13c36
 
--- step: relaybox_inbox_get, routine 208c7e2b
+-- step: relaybox_inbox_get, routine 55fdc188

@@ -39,14 +39,7 @@ export interface Access {
 }
 
 /** The tables whose names no option changes. Without a Relaybox in `public`, such a name is the application's. */
-const FIXED_NAMES = [
-  'outbox_leases',
-  'outbox_lanes',
-  'inbox_keys',
-  'inbox_lanes',
-  'inbox_tenants',
-  'inbox_receipts',
-];
+const FIXED_NAMES = ['outbox_leases', 'outbox_lanes', 'inbox_keys', 'inbox_lanes', 'inbox_receipts'];
 /** An outbox, its archive and an inbox can have any name, but all have these columns. */
 const MESSAGE_COLUMNS = ['payload', 'message_type', 'next_attempt_at_utc', 'blocks_key'];
 

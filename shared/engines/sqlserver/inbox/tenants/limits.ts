@@ -1,4 +1,4 @@
-/** A tenant's hold and cap, which `InboxTenants` stores. */
+/** A tenant's hold and cap, which `RelayboxTenants` stores. */
 import { besides, changing, peeking, taking, writing } from '../../hints.ts';
 import type { Names } from '../../names.ts';
 import { ascending, atomically, BINARY, idText, later, never, now } from '../../sql.ts';

@@ -68,4 +68,4 @@ IF INDEXPROPERTY(OBJECT_ID({{keys_literal}}), {{keys_index_turns_literal}}, 'Ind
 
 -- step: relaybox_inbox_cancel, routine 563dd468
 
--- step: relaybox_inbox_get, routine 3782660c
+-- step: relaybox_inbox_get, routine b172324f

@@ -19,8 +19,8 @@ const delayed = { next_attempt_at_utc: "now() + interval '1 day'" };
 
 async function buffersOf(name: string, fill: string, { analyzed = true } = {}): Promise<number> {
   const filler = connect({ url });
-  await filler.query(`TRUNCATE inbox_messages, inbox_keys, inbox_tenants; ${fill}`);
-  if (analyzed) await filler.query('VACUUM ANALYZE inbox_messages, inbox_keys, inbox_tenants');
+  await filler.query(`TRUNCATE inbox_messages, inbox_keys, relaybox_tenants; ${fill}`);
+  if (analyzed) await filler.query('VACUUM ANALYZE inbox_messages, inbox_keys, relaybox_tenants');
   await filler.end();
   const before = await buffersSoFar();
   const source = connect({ url }, { max: 1 });
@@ -49,7 +49,7 @@ it.each([
 
 it('the work stops growing at a thousand tenants, also before the statistics know of them', async () => {
   const fill = (tenants: number): string => `${rows('inbox', tenants, { tenant: "'t' || n" })}
-    INSERT INTO inbox_tenants (consumer, message_type, tenant, held_until_utc)
+    INSERT INTO relaybox_tenants (consumer, message_type, tenant, held_until_utc)
     SELECT '', '${LANE}', 't' || n, now() + interval '1 hour' FROM generate_series(2, ${tenants}, 2) AS n;`;
   const some = await buffersOf('10,000 tenants', fill(10_000));
   const many = await buffersOf('100,000 tenants', fill(100_000), { analyzed: false });

@@ -13,7 +13,7 @@ const request = claimRequest({ messageType: LANE, leaseMs: 3_600_000 });
 let source: ReturnType<typeof connect>;
 let inbox: ReturnType<typeof postgresInboxStore>;
 beforeEach(async () => {
-  await admin.query('TRUNCATE inbox_messages, inbox_keys, inbox_tenants');
+  await admin.query('TRUNCATE inbox_messages, inbox_keys, relaybox_tenants');
   source = connect({ url }, { max: 1 });
   inbox = postgresInboxStore(source);
   // The statements are planned while the tables are almost empty.
@@ -33,7 +33,9 @@ function keyedJobs(count: number, tenants: number): string {
     WHERE partition_key IS NOT NULL ON CONFLICT DO NOTHING;`;
 }
 
-const holds = (tenants: number) => `INSERT INTO inbox_tenants (consumer, message_type, tenant, held_until_utc)
+const holds = (
+  tenants: number,
+) => `INSERT INTO relaybox_tenants (consumer, message_type, tenant, held_until_utc)
   SELECT '', '${LANE}', 't' || n, now() + interval '1 hour' FROM generate_series(0, ${tenants - 1}) AS n;`;
 
 async function measure<Answer>(name: string, work: () => Promise<Answer>) {
@@ -80,7 +82,7 @@ it("a held or capped tenant's backlog costs nothing", async () => {
   expect(survey.answer).toBeGreaterThan(1_000);
   expect(survey.buffers).toBeLessThan(300);
 
-  await admin.query('TRUNCATE inbox_tenants');
+  await admin.query('TRUNCATE relaybox_tenants');
   const capped = { tenants: { maxPerTenant: 2 } };
   await claimOf(2, 'two jobs under a cap', capped);
   expect(await claimOf(0, 'a tenant at its cap', capped)).toBeLessThan(300);
