@@ -39,6 +39,8 @@ export class Ring {
   readonly #engine: Pick<TenantStatements, 'walkTenants'>;
   /** A random start keeps short-lived processes from all serving the same tenants. */
   readonly #last: Record<Kind, Tenant> = { rows: randomUUID(), keys: randomUUID() };
+  /** The kinds whose last tenant has not had its turn after all. */
+  readonly #owed = new Set<Kind>();
   #slowWalks = 0;
   #kept: { readonly walk: Walk; readonly until: number } | undefined;
 
@@ -76,6 +78,13 @@ export class Ring {
   /** Notes that this tenant has had the latest turn. */
   moveTo(kind: Kind, tenant: Tenant): void {
     this.#last[kind] = tenant;
+    this.#owed.delete(kind);
+  }
+
+  /** Makes this tenant the next in turn. */
+  returnTo(kind: Kind, tenant: Tenant): void {
+    this.#last[kind] = tenant;
+    this.#owed.add(kind);
   }
 
   async #walk(query: WalkQuery): Promise<Walk> {
@@ -94,7 +103,8 @@ export class Ring {
   #inTurn(walk: Walk): Lines {
     const lineOf = (kind: Kind): Waiting[] => {
       const line = walk[kind];
-      const next = line.findIndex(({ tenant }) => tenant === this.#last[kind]) + 1;
+      const last = line.findIndex(({ tenant }) => tenant === this.#last[kind]);
+      const next = this.#owed.has(kind) ? Math.max(last, 0) : last + 1;
       return [...line.slice(next), ...(line.length < walk.count ? line.slice(0, next) : [])];
     };
     return { rows: lineOf('rows'), keys: lineOf('keys'), complete: isComplete(walk) };

@@ -43,7 +43,9 @@ export class Turns {
    */
   async claim(request: Request, taken: Taken, leader?: Kind): Promise<void> {
     if (leader) this.#leaders = [leader];
-    const { first = this.#suspect } = request.tenants ?? {};
+    const { first = this.#suspect, passedOver = {} } = request.tenants ?? {};
+    if (passedOver.rows !== undefined) this.#ring.returnTo('rows', passedOver.rows);
+    if (passedOver.keys !== undefined) this.#ring.returnTo('keys', passedOver.keys);
     await this.#walkAndServe({ ...request, tenants: { ...request.tenants, first } }, taken);
     const suspect = taken.alone ? taken.rows[0] : undefined;
     this.#suspect = suspect && textOrNull(suspect['tenant']);

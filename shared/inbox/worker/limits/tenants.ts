@@ -1,6 +1,7 @@
 import { errorText } from '../../../core/error-text.ts';
 import type { Telemetry } from '../../../core/telemetry.ts';
 import type { AttemptFailure } from '../../attempt/causes.ts';
+import { hasKey } from '../../store/keys.ts';
 import { BATCH_THROTTLES } from '../../store/settle.ts';
 import type {
   ClaimedInboxMessage,
@@ -32,6 +33,8 @@ export class TenantLimits {
   readonly #slow: SlowTenants | undefined;
   /** For each open claim, the tenants that have been recalled since it was sent. */
   readonly #recalls = new Set<Set<string>>();
+  /** Each tenant's first message in its claim. */
+  readonly #firsts = new WeakSet<ClaimedInboxMessage>();
 
   constructor(options: TenantOptions) {
     this.#options = options;
@@ -45,7 +48,28 @@ export class TenantLimits {
     const first = remembered.cutShort?.tenant;
     const allowed = this.#slow?.allowed(slots.size);
     if (typeof first === 'string') allowed?.set(first, 1);
-    return { maxPerTenant, allowed, freeSlots: slots.free, first };
+    return { maxPerTenant, allowed, freeSlots: slots.free, first, passedOver: remembered.passedOver };
+  }
+
+  /** Call it once the store has answered a request. */
+  noteClaim({ passedOver }: TenantRequest, messages: readonly ClaimedInboxMessage[]): void {
+    const { remembered } = this.#options;
+    if (remembered.passedOver === passedOver) remembered.passedOver = undefined;
+    for (const [first] of Map.groupBy(messages, ({ tenant }) => tenant).values())
+      if (first) this.#firsts.add(first);
+  }
+
+  /**
+   * Call it for messages that go back without a start. The round then goes on at the first tenant that got nothing from its
+   * claim. Otherwise the same tenants could be passed over in every round.
+   */
+  notePassedOver(messages: readonly ClaimedInboxMessage[]): void {
+    const { remembered } = this.#options;
+    for (const message of messages.filter((each) => this.#firsts.has(each))) {
+      const kind = hasKey(message) ? 'keys' : 'rows';
+      if (remembered.passedOver?.[kind] !== undefined) continue;
+      remembered.passedOver = { ...remembered.passedOver, [kind]: message.tenant ?? null };
+    }
   }
 
   /** Call it before a claim is sent. The set gets the tenants that are recalled until `closeClaim`. */

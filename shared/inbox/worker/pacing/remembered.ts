@@ -1,3 +1,4 @@
+import type { TenantRequest } from '../../store/store.ts';
 import type { Share } from './share.ts';
 import type { SlowTenants } from './slow-tenants.ts';
 
@@ -17,4 +18,6 @@ export interface Remembered {
   /** Set once a claimed message has had a tenant. */
   hasTenants?: true;
   slowTenants?: SlowTenants;
+  /** Set until a claim has told the store. */
+  passedOver?: TenantRequest['passedOver'];
 }
