@@ -224,7 +224,8 @@ export class Ledger {
     if (head !== job) return head.state === 'failed' ? 'blocked' : 'parked';
     const type = runType(job.messageType);
     if (this.paused.has(type)) return 'paused';
-    return this.unavailable.has(type) ? 'unavailable' : undefined;
+    if (this.unavailable.has(type)) return 'unavailable';
+    return this.heldUntil({ ...job, messageType: type }) > this.now ? 'throttled' : undefined;
   }
 
   /** A replay spares the job of a request, and that of a later message. */

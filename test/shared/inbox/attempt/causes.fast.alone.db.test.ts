@@ -166,6 +166,13 @@ const cases = {
     inBatch: ['refunded', 'refunded', 'the type is held'],
     cut: false,
   },
+  'tenant throttled': {
+    arrange: () => ({ tenant: 'acme', bad: throwing(new Throttled(600, { scope: 'tenant' })) }),
+    kind: 'failed',
+    alone: ['refunded', 'the tenant is held'],
+    inBatch: ['refunded', 'released', 'the batch was halved', 'the tenant is held'],
+    cut: false,
+  },
   'not yet': {
     arrange: () => ({ bad: throwing(new NotYet(600, { maxTimes: 1 })) }),
     kind: undefined,
@@ -212,8 +219,8 @@ const cases = {
 
 /** Handles one claim of these messages. Returns what became of each, and then what happened to their type and the run. */
 async function handleOnce(ids: readonly string[], arrange, options = {}): Promise<string[]> {
-  await db.inbox.ingest(ids.map((externalMessageId) => inboxRow({ externalMessageId })));
-  const { bad = () => undefined, store, ...arranged } = arrange();
+  const { bad = () => undefined, store, tenant, ...arranged } = arrange();
+  await db.inbox.ingest(ids.map((externalMessageId) => inboxRow({ externalMessageId, tenant })));
   const telemetry = recorder();
   let claims = 0;
   const claim = async (request) =>
@@ -241,6 +248,7 @@ async function handleOnce(ids: readonly string[], arrange, options = {}): Promis
     !halved && spans.getFinishedSpans().length > 1 && 'it ran again',
     logged('parallelism was reduced') && 'a slot closed',
     logged('The message type is throttled') && 'the type is held',
+    logged('A tenant is throttled') && 'the tenant is held',
     lane?.failures > 0 && 'the type is unavailable',
     report.unavailable !== undefined && 'the run ended',
   ].filter((fact) => fact !== false);
