@@ -3,6 +3,7 @@ import type { Changed, Refused } from '../../../shared/operations/responses/inde
 import { amount, plural } from '../../../shared/operations/wording/format.ts';
 import { afterTheEnd } from '../../../shared/operations/wording/schedules.ts';
 import type { About } from '../server.ts';
+import { withLocalTimes } from './local-time.ts';
 import { withoutFlag } from './refusal.ts';
 
 export const DONE = { requeue: 'Requeued', discard: 'Discarded' } as const;
@@ -71,7 +72,7 @@ export function whenTheyRun(
 ): string {
   if (changed.length === 0) return '';
   const causes = new Set(changed.flatMap(({ heldUp }) => heldUp ?? []));
-  if (causes.size > 0) return [...causes].join(' ');
+  if (causes.size > 0) return withLocalTimes([...causes].join(' '));
   if (stoppages.length > 0) return stoppages.slice(0, MAX_REASONS).join(' ');
   return kind === 'database' ? BY_SWEEP : '';
 }

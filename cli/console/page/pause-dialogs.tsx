@@ -12,6 +12,7 @@ import {
   oneLine,
   pauseInWords,
 } from '../../../shared/operations/wording/format.ts';
+import { endedHoldsText } from '../../../shared/operations/wording/tenants.ts';
 import { ask } from './api.ts';
 import { Consent, useConsents } from './consents.tsx';
 import { Dialog, type DialogProps, Reason } from './dialogs.tsx';
@@ -99,13 +100,14 @@ export function PauseDialog({ lane }: { lane?: LaneName }) {
   );
 }
 
-/** @param pause as the view shows it. To confirm is to take over this pause, but no later one. */
+/** @param pause as the view shows it. To confirm is to take over this pause, but no later one. Without one, it ends the holds. */
 export function ResumeDialog({ lane, pause: first }: { lane: LaneName; pause: Pause | null }) {
   const name = oneLine(laneTitle(lane));
   const { pause, shown, box, check } = useShownPause(first);
   const run: DialogProps['run'] = async (fields) => {
     const answer = await ask({ command: 'resume', ...fields, ...laneFields(lane), shown });
     check(answer);
+    if (answer.endedHolds) return `The handler of ${name} had thrown Throttled. ${endedHoldsText(answer)}`;
     if (!answer.ended) return `${name} had already been resumed.`;
     return `Resumed ${name}. This ended the pause ${pauseInWords(answer.ended)}.`;
   };
@@ -114,6 +116,12 @@ export function ResumeDialog({ lane, pause: first }: { lane: LaneName; pause: Pa
       {pause && (
         <p class="subject">
           This ends the pause {pauseInWords(pause)}, which began on <Time at={pause.since} />.
+        </p>
+      )}
+      {!pause && (
+        <p class="subject">
+          This ends every hold that the handler has asked for with Throttled: that of the type, and those of
+          all its tenants.
         </p>
       )}
       <p class="muted">Any messages that are due will be processed.</p>

@@ -1,6 +1,9 @@
 /** A lane's tenants in words. It runs in the browser too: import nothing from Node. */
-import type { LaneResponse, LaneStatus, TenantWait } from '../responses/index.ts';
+import type { LaneResponse, LaneStatus, LaneTenants, TenantWait } from '../responses/index.ts';
 import { duration, oneLine, plural, sentences } from './format.ts';
+
+export const TOO_MANY_TENANTS =
+  'Too many tenants wait to read them all, so held and capped ones count as late too.';
 
 /** `"acme"`. A sender has chosen the name. */
 export function tenantName(tenant: string): string {
@@ -16,12 +19,12 @@ export function tenantWaitText({ tenant, dueSeconds, heldUntil, capped }: Tenant
 /** Names the tenants that have waited longest, in a sentence or two. Empty if none waits. */
 export function tenantsNote({ tenants }: Pick<LaneStatus, 'tenants'>): string {
   if (tenants === undefined) return '';
-  const { longest, more } = tenants;
-  const title = longest.length === 1 ? 'Waiting tenant' : 'Tenants that have waited longest';
-  const cut = more
-    ? ' Too many tenants wait to read them all, so held and capped ones count as late too.'
-    : '';
-  return `${title}: ${longest.map(tenantWaitText).join(', ')}.${cut}`;
+  const waits = tenants.longest.map(tenantWaitText).join(', ');
+  return sentences(`${tenantsTitle(tenants)}: ${waits}.`, tenants.more && TOO_MANY_TENANTS);
+}
+
+export function tenantsTitle({ longest }: LaneTenants): string {
+  return longest.length === 1 ? 'Waiting tenant' : 'Tenants that have waited longest';
 }
 
 /** `2 held tenants`. */
