@@ -298,7 +298,7 @@ it('lists and discards a group with a long reason and emoji, and then lists it a
 
 it('says how to change all matches of a filter that names no lane', async () => {
   await add(2, failed);
-  await see(await open('messages?box=inbox&state=failed&error=refused'), 'choose a destination, a type or');
+  await see(await open('messages?box=inbox&state=failed&error=refused'), 'choose a destination, a type, a');
 });
 
 it('counts the old messages of every page, and requeues them only if you include them', async () => {

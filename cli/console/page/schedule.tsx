@@ -14,7 +14,7 @@ import { EraseDialog, RunNowDialog } from './actions.tsx';
 import { DecideDialog } from './decide.tsx';
 import { withSpacesShown } from './exact-value.ts';
 import { Contents, HeadersCard } from './message-cards.tsx';
-import { StateBadge } from './messages/rows.tsx';
+import { StateBadge, tenantLink } from './messages/rows.tsx';
 import { Act, Card, Copy, capital, Facts, Heading, Time } from './parts.tsx';
 import { href } from './route.ts';
 
@@ -82,6 +82,7 @@ function About(schedule: ShownMessage) {
   const values = {
     'Next run': time(nextRun(schedule)),
     Type: <a href={href('messages', runLane(lane))}>{oneLine(laneTitle(runLane(lane)))}</a>,
+    Tenant: tenantLink(schedule, 'pending'),
     'Job key': key && withSpacesShown(key),
     'Correlation id': correlationId && (
       <a href={href('messages', { box: 'inbox', correlationId })}>
