@@ -13,6 +13,7 @@ import {
 import { EraseDialog, RunNowDialog } from './actions.tsx';
 import { DecideDialog } from './decide.tsx';
 import { withSpacesShown } from './exact-value.ts';
+import { recountOfMessage } from './left.ts';
 import { Contents, HeadersCard } from './message-cards.tsx';
 import { StateBadge, tenantLink } from './messages/rows.tsx';
 import { Act, Card, Copy, capital, Facts, Heading, Time } from './parts.tsx';
@@ -25,7 +26,12 @@ export function Schedule(schedule: ShownMessage) {
     `${laneTitle(schedule.lane)}${key === undefined ? '' : ` for ${withSpacesShown(key)}`}`,
   );
   const ending = (
-    <DecideDialog command="discard" select={{ ids: [id], box: 'inbox' }} shown={[schedule]}>
+    <DecideDialog
+      command="discard"
+      select={{ ids: [id], box: 'inbox' }}
+      recount={recountOfMessage(schedule)}
+      shown={[schedule]}
+    >
       {title}
     </DecideDialog>
   );

@@ -17,10 +17,13 @@ const NOUNS: Record<Leftover['kind'], string> = {
 };
 
 /** `The filters still match 1 running message in the inbox and 2 Failed messages in the outbox.` It can be empty. */
-export function leftNote({ found, isComplete }: Left, state: string | undefined): string {
+export function leftNote(
+  { found, isComplete }: Left,
+  state: string | undefined,
+  lead = 'The filters still match',
+): string {
   if (found.length === 0 && isComplete) return state === ANY_STATE ? NONE_LEFT : '';
   const parts = found.map(({ box, kind, count }) => `${plural(count, NOUNS[kind])} in the ${box}`);
-  const matches =
-    parts.length > 0 && `The filters still match ${new Intl.ListFormat('en-GB').format(parts)}.`;
+  const matches = parts.length > 0 && `${lead} ${new Intl.ListFormat('en-GB').format(parts)}.`;
   return [matches, !isComplete && INCOMPLETE].filter(Boolean).join(' ');
 }

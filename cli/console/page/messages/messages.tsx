@@ -6,6 +6,7 @@ import { href, laneIn, type Params } from '../route.ts';
 import { EndedSearch, searchedText } from '../search-box.tsx';
 import { ByState, scope } from './by-state.tsx';
 import { Latest } from './latest.tsx';
+import { RemoveTenant } from './remove-tenant.tsx';
 import { Search } from './search.tsx';
 
 const STATES: readonly ListState[] = [
@@ -32,7 +33,9 @@ export function Messages({ params }: { params: Params }) {
   const note = isLive ? 'What has just happened, in any state.' : <Pattern text={scope(chosen)} />;
   return (
     <>
-      <Heading title="Messages" note={note} />
+      <Heading title="Messages" note={note}>
+        {!isLive && params.tenant && <RemoveTenant tenant={params.tenant} />}
+      </Heading>
       <EndedSearch params={params} />
       <div class="heading">
         <States params={chosen} />
