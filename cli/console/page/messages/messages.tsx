@@ -1,10 +1,10 @@
 import { runType } from '../../../../shared/message/schedule.ts';
 import { type ListState, timedStates } from '../../../../shared/operations/responses/index.ts';
 import { Filters } from '../filters.tsx';
-import { capital, Heading, Pattern, Tabs } from '../parts.tsx';
+import { Alert, capital, Heading, Pattern, Tabs } from '../parts.tsx';
 import { href, laneIn, type Params } from '../route.ts';
 import { EndedSearch, searchedText } from '../search-box.tsx';
-import { ByState, scope } from './by-state.tsx';
+import { ByState, filterWords, scope } from './by-state.tsx';
 import { Latest } from './latest.tsx';
 import { RemoveTenant } from './remove-tenant.tsx';
 import { Search } from './search.tsx';
@@ -38,14 +38,21 @@ export function Messages({ params }: { params: Params }) {
       </Heading>
       <EndedSearch params={params} />
       <div class="heading">
-        <States params={chosen} />
+        <States params={{ ...params, ...chosen }} />
         {!isLive && <Orders params={chosen} />}
       </div>
+      {isLive && <Unused {...params} />}
       <Filters view="messages" params={chosen} offer={isLive ? 'lane' : 'all'}>
         {isLive ? <Latest params={chosen} /> : <ByState params={chosen} />}
       </Filters>
     </>
   );
+}
+
+/** The live list takes only a lane. The tabs keep the other filters. */
+function Unused({ destination, consumer, messageType, ...others }: Params) {
+  const words = filterWords(others).join(' · ');
+  return <Alert text={words && `Latest ignores these filters: ${words}. Choose a state to apply them.`} />;
 }
 
 function States({ params }: { params: Params }) {
