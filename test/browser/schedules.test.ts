@@ -98,7 +98,7 @@ async function expectInConsole({ id, state, handled }: Expected): Promise<void> 
   expect([text.includes('Next run'), text.includes(CAUSE)]).toEqual([planned, broken]);
   expect(text).not.toMatch(/Processed|Retry|Failed/);
   expect(await page.locator('.heading').getByRole('button').allTextContents()).toEqual(
-    { waiting: ['Run now', 'Discard'], broken: ['Discard'], ended: ['Erase'] }[state],
+    { waiting: ['Run now', 'End schedule'], broken: ['End schedule'], ended: ['Erase'] }[state],
   );
   const ownRuns = runs.filter((key) => key === 'gym-7').length;
   expect(await cardOf(page, 'Latest runs').getByText('Handled', { exact: true }).count()).toBe(ownRuns);
@@ -111,7 +111,9 @@ async function expectInConsole({ id, state, handled }: Expected): Promise<void> 
   expect(await trace.getByText(CAUSE).count()).toBe(Number(broken));
 
   const traffic = await open('traffic', 'in all');
-  expect(await cardOf(traffic, 'Due in the next 24 hours').textContent()).toContain(`${coming} in all`);
+  expect(await cardOf(traffic, 'Due in the next 24 hours').textContent()).toContain(
+    `${coming} in all, with only the next run`,
+  );
   expect(await rowOf(traffic, 'digest.due').locator('.spark > span').first().textContent()).toBe(
     `${handled}`,
   );
@@ -182,10 +184,11 @@ it('shows in every view how a schedule breaks, is repaired, is run now and is en
     .getByText(/paused by .*a migration/)
     .waitFor();
   await confirm(page, 'Add a run', 'a migration');
-  await button(page, 'Discard').click();
+  await button(page, 'End schedule').click();
   await page.getByRole('dialog').getByText('This ends 1 schedule. 1 run still waits').waitFor();
   await inspect(page);
-  await confirm(page, 'Discard 1 schedule', 'Ended 1 schedule. 1 run still waits');
+  await confirm(page, 'End 1 schedule', 'Ended 1 schedule. 1 run still waits');
+  await see(page, 'Its correlation id still matches 1 pending message in the inbox.');
   await terminal('resume', '--type', 'digest.due');
   await work();
   await expectEverywhere({ id, state: 'ended', handled: 4 });
@@ -225,8 +228,8 @@ it("discards only a type's runs, and says when a selection ends schedules", asyn
   await button(page, 'Discard all matching').click();
   await confirm(page, 'Discard 2 messages', 'Discarded 2 messages.');
   await link(page, 'List only the schedules').click();
-  await button(page, 'Discard all matching').click();
-  await confirm(page, 'Discard 2 schedules', 'Ended 2 schedules. No run is left waiting.');
+  await button(page, 'End all matching schedules').click();
+  await confirm(page, 'End 2 schedules', 'Ended 2 schedules. No run is left waiting.');
 });
 
 it('shows no key for a fixed schedule, or for its runs', async () => {
@@ -243,10 +246,48 @@ it('shows no key for a fixed schedule, or for its runs', async () => {
     await (await open(new URL(page.url()).hash.slice(1), text)).close();
   };
   await follow(/^digest\.due \(schedule\)/, 'Latest runs');
-  await button(page, 'Discard').click();
+  await button(page, 'End schedule').click();
   await see(page, 'A fixed schedule starts again');
+  expect(await page.getByRole('dialog').textContent()).not.toContain('Only your application');
   await button(page, 'Cancel').click();
   await follow('Follow this message', 'on a fixed schedule');
   await follow(/^digest\.due Inbox/, 'Run for');
+  await link(page, 'Open its schedule').waitFor();
   await follow('All pending', '1 schedule');
+});
+
+it('runs a schedule once, although the answer to Run now is lost', async () => {
+  const page = await open(`message?id=${await save('gym-7', 6)}`, 'Next run');
+  let changes = 0;
+  await page.route('**/requests', async (route) => {
+    const { now, dryRun } = route.request().postDataJSON();
+    if (!now || dryRun || ++changes > 1) return route.continue();
+    await route.fetch();
+    await route.abort();
+  });
+  await button(page, 'Run now').click();
+  await button(page, 'Add a run').click();
+  await see(page, 'The answer was lost');
+  await work();
+  await confirm(page, 'Add a run', 'given a run since you saw it');
+  await work();
+  expect(runs).toEqual(['gym-7']);
+
+  await cardOf(page, 'Latest runs').getByRole('listitem').getByRole('link').click();
+  await link(page, 'Open its schedule').click();
+  await see(page, 'digest.due (schedule) for gym-7');
+});
+
+it("says that a schedule's runs are paused, and lists it where no message matches", async () => {
+  const id = await save('gym-7', 6);
+  await pause();
+  const overview = await open('overview', 'Runs are paused');
+  expect(await rowOf(overview, '(schedule)').textContent()).not.toContain('Ready');
+  await open(`message?id=${id}`, /digest.due is paused by .*a migration/);
+  const list = await open('messages?box=inbox&messageType=digest.due&state=scheduled', 'schedules wait');
+  expect(await list.locator('main h2').allTextContents()).toEqual(['1 schedule']);
+
+  await terminal('discard', id, '--reason', 'closed');
+  const ended = await open('messages?box=inbox&messageType=digest.due&state=discarded', '1 schedule');
+  expect(await ended.locator('main h2').allTextContents()).toEqual(['1 schedule']);
 });

@@ -17,6 +17,7 @@ import { recountOfMessage } from './left.ts';
 import { Contents, HeadersCard } from './message-cards.tsx';
 import { StateBadge, tenantLink } from './messages/rows.tsx';
 import { Act, Card, Copy, capital, Facts, Heading, Time } from './parts.tsx';
+import { PausedRuns } from './paused-runs.tsx';
 import { href } from './route.ts';
 
 export function Schedule(schedule: ShownMessage) {
@@ -53,7 +54,7 @@ export function Schedule(schedule: ShownMessage) {
         )}
         {endedAt === null && (
           <Act kind="danger" dialog={ending}>
-            Discard
+            End schedule
           </Act>
         )}
         {endedAt !== null && !erasedAt && (
@@ -62,6 +63,7 @@ export function Schedule(schedule: ShownMessage) {
           </Act>
         )}
       </Heading>
+      <PausedRuns among={[schedule]} />
       <div class="columns">
         <div>
           {placeOf(schedule) === 'broken' && (
@@ -102,7 +104,7 @@ function About(schedule: ShownMessage) {
   return (
     <Card title="Details" actions={<Copy text={id} what="id" />}>
       <Facts values={values} />
-      {endedAt === null && <p class="note">A discard ends this schedule, but removes none of its runs.</p>}
+      {endedAt === null && <p class="note">Ending this schedule removes none of its runs.</p>}
     </Card>
   );
 }

@@ -51,7 +51,7 @@ function DueChart(answer: TrafficResponse) {
       title={TITLE}
       headline={headline(
         amount({ count: waitingIn(lanes), more: answer.more }),
-        answer.more ? 'before the count stopped' : 'in all',
+        `${answer.more ? 'before the count stopped' : 'in all'}, with only the next run of each schedule`,
       )}
       period={{ ...answer, releases: [] }}
       unit={counts}
