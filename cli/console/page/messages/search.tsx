@@ -33,7 +33,7 @@ export function Search({ text, params }: { text: string; params: Params }) {
         </a>
       </Heading>
       <Filters view="messages" params={params} offer="period" />
-      <Matches search={search} noun="message" view="messages" params={params} />
+      <Matches search={search} text={text} noun="message" view="messages" params={params} />
       {mayBeId && (
         <div class="heading">
           <p class="muted">
@@ -54,7 +54,12 @@ interface Place {
   readonly params: Params;
 }
 
-export function Matches({ search, noun, ...place }: Place & { search: SearchState; noun: string }) {
+export function Matches({
+  search,
+  text,
+  noun,
+  ...place
+}: Place & { search: SearchState; text: string; noun: string }) {
   const { messages, page, running, error, stop, goOn } = search;
   const complete = page?.next === null;
   const found =
@@ -76,9 +81,11 @@ export function Matches({ search, noun, ...place }: Place & { search: SearchStat
       {(page || !error) && (
         <Card title={title} actions={complete ? <LongerPeriod {...page} {...place} /> : toggle}>
           <Reach page={page} running={running} />
-          {messages.length > 0 && <MixedRows messages={messages} />}
+          {messages.length > 0 && <MixedRows messages={messages} search={place.params.search} />}
           {messages.length === 0 && complete && (
-            <p class="empty">No {noun} of this period contains the text.</p>
+            <p class="empty">
+              No {noun} of this period contains “{oneLine(text, 80)}”.
+            </p>
           )}
         </Card>
       )}
