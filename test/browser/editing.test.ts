@@ -111,3 +111,16 @@ it('offers no edit of a message that has failed again since its page was loaded'
   await see(page, 'has failed since you saw it');
   expect(await button(page, 'Requeue 1 message').count()).toBe(0);
 });
+
+it('keeps an edit whose message has failed again, and sends it after showing the new error', async () => {
+  const id = await db.insert('inbox', failedColumns({ processed_at_utc: daysAgo(1) }));
+  const page = await editing(id, '{"fixed":42}');
+  await button(page, 'Requeue 1 message').waitFor();
+  await db.update('inbox', failedColumns({ last_error: 'No card' }));
+  await confirm(page);
+  await see(page, /has failed again.*No card/);
+  expect(await db.count('inbox', { state: 0 })).toBe(0);
+  await confirm(page);
+  await see(page, 'Requeued 1 message.');
+  expect(await db.rows('inbox', { state: 0 })).toMatchObject([{ payload: '{"fixed":42}' }]);
+});

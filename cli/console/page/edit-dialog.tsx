@@ -14,6 +14,8 @@ import { formatted } from './payload-text.ts';
 import { withoutFlag } from './refusal.ts';
 
 const UNSURE = 'Your edit may have been made all the same. Confirm again to check that.';
+const FAILED_AGAIN =
+  'The message has failed again since you saw it. If your edit still fits, confirm again to send it.';
 const EARLIER_EDIT =
   'Your earlier text was requeued, although its answer was lost. What you have changed since was not sent.';
 
@@ -21,7 +23,8 @@ const EARLIER_EDIT =
 export function EditDialog({ message }: { message: ShownMessage }) {
   const { id, box, messageType } = message;
   const { about } = useApp();
-  const request: Request<'requeue'> = { command: 'requeue', ids: [id], box, asSeen: sightingsOf([message]) };
+  const [seen, setSeen] = useState(message);
+  const request: Request<'requeue'> = { command: 'requeue', ids: [id], box, asSeen: sightingsOf([seen]) };
   const dry = useAsk({ ...request, dryRun: true });
   const shown = useAsk({ command: 'show', id, payload: true });
   const original = shown.data?.messages.find((each) => each.box === box)?.payload;
@@ -49,8 +52,12 @@ export function EditDialog({ message }: { message: ShownMessage }) {
         about,
       );
     const repaired = unanswered.size > 0 ? await repairOf(message) : undefined;
-    if (repaired?.payload === undefined || !unanswered.has(repaired.payload))
-      return offer(new Error(refused[0]?.reason));
+    if (repaired?.payload === undefined || !unanswered.has(repaired.payload)) {
+      const again = await laterFailureOf(seen);
+      if (!again) return offer(new Error(refused[0]?.reason));
+      setSeen(again);
+      throw new Error(`${FAILED_AGAIN} Its error is now: ${oneLine(again.lastError, 500)}`);
+    }
     if (repaired.payload !== payload) throw new Error(EARLIER_EDIT);
     const newId = repaired.id === id ? '' : ` Its new id is ${repaired.id}.`;
     return `Requeued 1 message.${newId} An answer was lost, and a later check found your edit made.`;
@@ -100,6 +107,19 @@ async function repairOf({ id, box, original }: ShownMessage): Promise<ShownMessa
   if (box === 'inbox') return now?.original?.id === original?.id ? undefined : now;
   const newId = repairedIn(now?.lastError ?? null);
   return newId === undefined ? undefined : await look(newId);
+}
+
+/** The message as it is now, if it has failed again with the same payload. */
+async function laterFailureOf({
+  id,
+  box,
+  revision,
+  original,
+}: ShownMessage): Promise<ShownMessage | undefined> {
+  const { messages } = await ask({ command: 'show', id });
+  const now = messages.find((message) => message.box === box);
+  const hasFailedAgain = now?.place === 'failed' && now.revision !== revision;
+  return hasFailedAgain && now.original?.id === original?.id ? now : undefined;
 }
 
 async function digestOf(text: string): Promise<string> {
