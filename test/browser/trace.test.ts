@@ -1,8 +1,9 @@
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { startConsoleProcess } from '../support/console.ts';
 import { engine } from '../support/engine/engine.ts';
 import { daysAgo } from '../support/engine/values.ts';
 import { button, inspect, see, watchedBrowser } from './browser.ts';
+import { stillPage } from './still-page.ts';
 
 const db = await engine.createDatabase();
 const running = await startConsoleProcess(['--url', db.url]);
@@ -55,3 +56,21 @@ it('follows an order from its correlation id to the Failed inbox row, and looks 
   await page.getByRole('link', { name: 'Read more rows' }).click();
   await see(page, sent);
 });
+
+it.runIf(engine.name === 'postgres')(
+  'recovers by itself once the database allows connections again',
+  async () => {
+    const id = await db.insert('outbox', {});
+    const other = await engine.createDatabase();
+    onTestFinished(() => other.drop());
+    const name = new URL(db.url).pathname.slice(1);
+    const sql = (postgres: string) => other.sql({ postgres, sqlserver: '' });
+    await sql(`ALTER DATABASE "${name}" ALLOW_CONNECTIONS false`);
+    await sql(`SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = '${name}'`);
+    const { page, pass } = await stillPage(browser, `${running.url}#trace?id=${id}`);
+    await see(page, 'not currently accepting connections');
+    await sql(`ALTER DATABASE "${name}" ALLOW_CONNECTIONS true`);
+    await pass(10);
+    expect(await page.getByRole('heading', { level: 1 }).textContent()).toBe(`Trace of ${id}`);
+  },
+);
