@@ -59,7 +59,7 @@ it("Enter in the traffic's period keeps the focus and the untouched start", asyn
   expect(await hasFocus(field(page, 'From'))).toBe(true);
 });
 
-it.each(['Message type', 'Reason contains', 'Partition or job key', 'Correlation id'])(
+it.each(['Message type', 'Reason contains', 'Partition or job key', 'Tenant', 'Correlation id'])(
   'Enter in "%s" keeps the focus, also from a later page, and Back resets the field',
   async (name) => {
     const { page, settle } = await open('messages?box=outbox&state=failed');
@@ -81,4 +81,27 @@ it('keeps what is being typed while the view grows old', async () => {
   await field(page, 'Reason contains').fill('refu');
   await pass(600);
   expect(await field(page, 'Reason contains').inputValue()).toBe('refu');
+});
+
+it('shows a group that stays in force, and keeps the filters through Latest', async () => {
+  const { page, settle } = await open('failed');
+  const go = async (name: string) => {
+    await link(page, name).click();
+    await settle();
+  };
+  await go('the queue refused it');
+  await go('Pending');
+  expect(await page.getByRole('form', { name: 'Filters' }).textContent()).toContain('the queue refused it');
+  await go('Show all reasons');
+  expect(paramsOf(page)).toEqual({ box: 'outbox', order: 'newest', state: 'pending' });
+
+  await field(page, 'Correlation id').fill('import-7');
+  await button(page, 'Apply').click();
+  await settle();
+  await go('Latest');
+  expect(await page.getByRole('alert').textContent()).toContain(
+    'ignores these filters: correlation id import-7',
+  );
+  await go('Due');
+  expect(await field(page, 'Correlation id').inputValue()).toBe('import-7');
 });

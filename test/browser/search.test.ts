@@ -238,3 +238,14 @@ it("shows a job's key in the matches, and its due time behind the key's earlier 
   await link(page, 'Follow this message').click();
   await see(page, 'Scheduled, behind an earlier job of its key · due in 24 h');
 });
+
+it("goes on looking for an order's number in the trace of a match", async () => {
+  await db.insert('outbox', { payload: '{"order":"A-4711"}' });
+  await db.insert('inbox', failedColumns({ payload: '{"order":"A-4711"}' }));
+  const { page, addresses } = await watching('A-4711');
+  await lookUp(page, 'A-4711');
+  await see(page, '2 messages');
+  await link(page, 'Follow').first().click();
+  await see(page, '“A-4711” is also in 1 other message');
+  expect(addresses.join()).not.toContain('A-4711');
+});
