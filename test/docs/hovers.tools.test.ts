@@ -63,10 +63,9 @@ const READERS: Record<string, Reader> = {
   'lambda.InboxHandlerOptions<unknown>': handlerWith,
   "NonNullable<lambda.InboxHandlerOptions<unknown>['retry']>": (retry) => handlerWith({ retry }),
   "NonNullable<lambda.InboxHandlerOptions<unknown>['rate']>": (rate) => handlerWith({ rate }),
-  // The check knows `onLeaseLost`, but the type leaves it out, because a batch takes only its default.
-  "lambda.InboxBatchHandlerOptions<unknown> & Pick<lambda.InboxHandlerOptions<unknown>, 'onLeaseLost'>": (
-    options,
-  ) => lambda.inboxBatchHandler({ messageType: 'a', ...options }, handle),
+  // The check knows two options that the type leaves out, because a batch takes only their defaults.
+  "lambda.InboxBatchHandlerOptions<unknown> & Pick<lambda.InboxHandlerOptions<unknown>, 'onLeaseLost' | 'maxPerTenant'>":
+    (options) => lambda.inboxBatchHandler({ messageType: 'a', ...options }, handle),
   'lambda.SqsConsumerOptions<unknown>': (options) => lambda.sqsConsumer(options, handle),
   'lambda.WithTransactionOptions': (options) => lambda.withTransaction(handle, options),
   'lambda.TransactionalOptions': (options) => lambda.transactional(options),

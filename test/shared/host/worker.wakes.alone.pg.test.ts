@@ -262,7 +262,7 @@ test('a woken handler finds a message that is like the last one with one stateme
     await handler({}, context);
     const texts = query.mock.calls
       .map(([{ text }]) => text)
-      .filter((text) => /^\s*(WITH ready|BEGIN ISOLATION)/.test(text));
+      .filter((text) => /^\s*(WITH tenanted|BEGIN ISOLATION)/.test(text));
     looks.push(texts.findIndex((text) => text.startsWith('BEGIN')));
   }
   expect(looks.slice(1)).toEqual([1, 1]);
