@@ -36,6 +36,13 @@ it('status and doctor name the three longest waits, and holds do not crowd out a
   );
 });
 
+it('status and doctor name the tenants of a type that has no handler', async () => {
+  await add('acme', 1, 2 * HOUR);
+  const waiting = 'Waiting tenant: "acme" (2 h).';
+  expect(await says('status')).toContain(waiting);
+  expect(await findings()).toMatchObject([{ severity: 'problem', what: expect.stringContaining(waiting) }]);
+});
+
 it('a backlog behind a cap is a note, and a warning after a day', async () => {
   await add('acme', 2, 2 * HOUR);
   await claim(2, 1);
