@@ -287,7 +287,7 @@ it("says that a schedule's runs are paused, and lists it where no message matche
   const list = await open('messages?box=inbox&messageType=digest.due&state=scheduled', 'schedules wait');
   expect(await list.locator('main h2').allTextContents()).toEqual(['1 schedule']);
 
-  await terminal('discard', id, '--reason', 'closed');
+  expect(await terminal('discard', id, '--reason', 'closed', '--yes')).toContain('1 schedule');
   const ended = await open('messages?box=inbox&messageType=digest.due&state=discarded', '1 schedule');
   expect(await ended.locator('main h2').allTextContents()).toEqual(['1 schedule']);
 });
