@@ -93,7 +93,8 @@ export function rounds(world: World): void {
   world.on('claimed', ({ messages, alone, probe }, { messageType, tenants }, process) => {
     const hasWalked = walkers.delete(process);
     // These go out of turn. So does the claim after a suspect, which is then the first of a new count.
-    if (alone || probe) waits.delete(`${process.name} ${messageType}`);
+    // A round that returns to a tenant repeats turns that were leased, but never started.
+    if (alone || probe || tenants?.passedOver) waits.delete(`${process.name} ${messageType}`);
     if (alone || probe || tenants?.first !== undefined || messages.length === 0) return;
     if (world.upsetProcesses.has(process) || !world.hasTenants) return;
     const served = messages.map(({ externalMessageId }) => world.message(externalMessageId));
