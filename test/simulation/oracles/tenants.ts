@@ -122,8 +122,8 @@ export function rounds(world: World): void {
   });
 }
 
-/** An invocation's first claim, that after its last task, and one for a poll or a survey. */
-const MAX_EMPTY_CLAIMS = 4;
+/** An invocation's first claim, one for a poll or a survey, and one after the task of each of its four slots. */
+const MAX_EMPTY_CLAIMS = 6;
 /** Below `maxWakeHops`, at which a loop of wakes slows down. */
 const MAX_QUICK_WAKES = 6;
 
