@@ -41,6 +41,14 @@ export async function createLogins(
   }
 }
 
+/**
+ * Dropping a database ends its sessions, which only a superuser or a member of their login may do. Run it just before
+ * that, because a member also gets the policies that name a login.
+ */
+export function joinLoginsSql(url: string): string {
+  return `GRANT ${applicationWorkers.map((kind) => userOf(url, kind)).join(', ')} TO CURRENT_USER`;
+}
+
 /** Run it once the box's database has been dropped. */
 export function dropLoginsSql(url: string): string {
   const users = applicationWorkers.map((kind) => userOf(url, kind));

@@ -43,8 +43,29 @@ test("the box's URL obeys a policy, and query does not", async () => {
   expect(await box.query(TENANTS)).toEqual([{ tenants: 'ann,bob' }]);
 });
 
-test.each([undefined, false as const])('with logins: %s, the URL is the administrator', async (logins) => {
-  const box = await open({ logins });
+test('without logins, a box refuses to ignore a policy, and leaves no database behind', async () => {
+  let made = '';
+  const migrations = [notes(), ({ url }) => (made = new URL(url).pathname.slice(1))];
+  await expect(open({ migrations, logins: undefined })).rejects.toThrow(
+    'The table notes has row-level security, which your tests would ignore',
+  );
+  expect(await onServer(`SELECT FROM pg_database WHERE datname = '${made}'`)).toEqual([]);
+});
+
+test('without logins, a box starts if no policy can hide a row', async () => {
+  const closed = 'CREATE TABLE orders (); ALTER TABLE orders ENABLE ROW LEVEL SECURITY';
+  const box = await open({ migrations: [notes('USING (true)'), closed], logins: undefined });
+  expect(await query('postgres', box.url, TENANTS)).toEqual([{ tenants: 'ann,bob' }]);
+});
+
+test('without logins, a box starts if its administrator obeys the policies', async () => {
+  const migrations = [notes(), 'ALTER TABLE notes FORCE ROW LEVEL SECURITY'];
+  const box = await open({ url: await administrator('CREATEDB'), migrations, logins: undefined });
+  expect(await query('postgres', box.url, TENANTS)).toEqual([{ tenants: null }]);
+});
+
+test('with logins: false, the URL is the administrator', async () => {
+  const box = await open({ logins: false });
   expect(await query('postgres', box.url, TENANTS)).toEqual([{ tenants: 'ann,bob' }]);
   expect(await rolesOf(box.url)).toEqual([]);
 });
@@ -159,6 +180,15 @@ test('boxes share a server and a role, with or without a superuser, and leave no
   for (const result of await Promise.all([url, ordinary, url, ordinary].map(use)))
     expect(result).toEqual([[{ tenants: 'ann' }], []]);
   expect(warnings()).toEqual([]);
+});
+
+test('without a superuser, a box closes beside an open pool, and leaves no role behind', async () => {
+  const box = await testRelaybox({ url: await administrator('CREATEDB CREATEROLE'), logins: true });
+  const pool = new pg.Pool({ connectionString: box.url, idleTimeoutMillis: 0 }).on('error', () => {});
+  onTestFinished(() => pool.end());
+  await pool.query('SELECT');
+  await box.close();
+  expect(await rolesOf(box.url)).toEqual([]);
 });
 
 describe('a box that cannot have its logins', () => {
