@@ -81,8 +81,9 @@ test('a login whose only role is missing stops the start, until a file of --migr
   await run.stop();
 });
 
-test('your own server gets no role', async () => {
+test('your own server gets no role, and the start says that it ignores a policy', async () => {
   const run = await laptop(project({ prefix: 'never_created', tables: ['notes'] }, NOTES));
+  await run.says(/ignore the row-level security of notes here/);
   expect(await asking(run)('notes')).toMatch(/sees ann,bob$/);
   expect(await run.rows("SELECT FROM pg_roles WHERE rolname ~ '^never_created'")).toEqual([]);
   await run.stop();
