@@ -75,6 +75,11 @@ const PATTERNS: readonly (readonly [statement: string, usual: string, ...listed:
   ['TRUNCATE notes', DENIED],
 ];
 
+/** A definer function and a materialized view on a forced table reach every tenant, if their owner has `BYPASSRLS`. */
+const NAMED_IN_THE_MANUAL = PATTERNS.map(([statement]) => statement).filter((statement) =>
+  /refreshed\(|all_forced\(/.test(statement),
+);
+
 const PROJECT = {
   'migrations/1.sql': MIGRATION,
   'ask.ts': `export async function ask(tx, kind) {
@@ -114,10 +119,14 @@ async function inBox(project: string, logins: true | typeof LISTED) {
   }
 }
 
-/** The template's own migrations run as a master that is no superuser. Each function then gets the login in its secret. */
-async function deployed(project: string) {
+/**
+ * The template's own migrations run as a master that is no superuser. Each function then gets the login in its secret.
+ * On Supabase and Neon, that master has `BYPASSRLS`.
+ */
+async function deployed(project: string, attribute = 'NOBYPASSRLS') {
   const server = await startRdsLike();
   onTestFinished(server.stop);
+  await server.admin.query(`ALTER ROLE master ${attribute}`);
   onTestFinished(closeConnections);
   const lambda = await new Lambda({ host: '127.0.0.1', port: server.port, tls: false }).start(master);
   const stack = new Stack(lambda);
@@ -129,7 +138,7 @@ async function deployed(project: string) {
   // The stand-in would generate the master's password too.
   for (const id of Object.keys(resources)) if (id.startsWith('Login')) delete resources[id];
   const { status, reason } = await stack.deploy({ folder, resources });
-  expect(status, reason).toBe('COMPLETE');
+  if (status !== 'COMPLETE') return reason;
 
   const app = new URL('app', server.url).href;
   for (const kind of ['producer', 'handler']) {
@@ -166,4 +175,16 @@ test.each([
 
   expect(await inBox(laptop.cwd, logins), 'in a box').toEqual(expected);
   expect(await deployed(laptop.cwd), 'deployed').toEqual(expected);
+
+  const refusal = String(await deployed(laptop.cwd, 'BYPASSRLS'));
+  expect(refusal).toContain('row-level security: public.forced_view (on public.forced). Add a migration');
+  laptop.save('migrations/2.sql', /ALTER VIEW .*?;/.exec(refusal)?.[0] ?? '');
+  laptop.synth();
+  const named = NAMED_IN_THE_MANUAL.flatMap((statement) =>
+    ['producer', 'handler'].map((kind) => [`${kind}: ${statement}`, BOTH]),
+  );
+  expect(await deployed(laptop.cwd, 'BYPASSRLS'), 'deployed by an owner that bypasses policies').toEqual({
+    ...expected,
+    ...Object.fromEntries(named),
+  });
 });

@@ -38,7 +38,13 @@ export async function laptopWith(
     RELAYBOX_LOCAL_POSTGRES_URL: inject('postgresUrl'),
     ...variables,
   };
-  execFileSync(process.execPath, ['app.mjs'], { cwd, env: { ...env, CDK_OUTDIR: 'cdk.out' }, stdio: 'pipe' });
+  const synth = () =>
+    execFileSync(process.execPath, ['app.mjs'], {
+      cwd,
+      env: { ...env, CDK_OUTDIR: 'cdk.out' },
+      stdio: 'pipe',
+    });
+  synth();
   const options = ['--app', 'cdk.out', '--synth', `"${process.execPath}" app.mjs`, '--port', '0', '--json'];
   const run = local([...options, ...args], cwd, undefined, env);
   const at = JSON.parse((await run.says(/^\{"http".*\}$/m))[0]);
@@ -46,6 +52,7 @@ export async function laptopWith(
     ...run,
     cwd,
     at,
+    synth,
     rows: (sql: string) => query('postgres', at.database, sql),
     invoke: async (name: string, body = '{}') =>
       (await fetch(`${at.http}/invoke/${name}`, { method: 'POST', body })).json(),
