@@ -37,6 +37,22 @@ test('its test fails if the job forgets its role', async () => {
   expect(output).toContain('"name": "Bob"');
 });
 
+test('a job without a tenant fails, also on a connection that has had one', async () => {
+  const logins = { tables: ['members'], roles: ['gate'] };
+  await apply({ '1.sql': policies + SEED }, logins);
+  await deploy(logins);
+  for (const before of ['', "BEGIN; SET LOCAL app.tenant = 'berlin'; COMMIT;"])
+    await expect(sql('producer', `${before} DELETE FROM members`)).rejects.toThrow('has set no tenant');
+});
+
+test("the sweeper's policy may leave rows out", async () => {
+  const logins = { tables: ['members'], roles: ['gate'] };
+  const narrow = "ALTER POLICY all_tenants ON members USING (name = 'Bob');";
+  await apply({ '1.sql': policies + SEED + narrow }, logins);
+  await deploy(logins);
+  expect(await sql('producer', 'SET ROLE sweeper; SELECT name FROM members')).toEqual([{ name: 'Bob' }]);
+});
+
 test('deployed by a master that is no superuser, only the gate keeps the tenants apart', async () => {
   const logins = { tables: ['members'], roles: ['gate'] };
   await apply({ '1.sql': policies + SEED }, logins);
