@@ -16,7 +16,7 @@ const box = await testRelaybox({
 beforeEach(async () => {
   vi.useFakeTimers({ toFake: ['Date'], now: new Date('2030-01-30T21:00Z') });
   await box.reset();
-  await box.query('TRUNCATE sessions, digests, members, charges');
+  await box.query('TRUNCATE sessions, digests, memberships, charges');
 });
 afterEach(() => vi.useRealTimers());
 afterAll(() => box.close());
@@ -87,7 +87,7 @@ test('a trial is first charged at its end, and then a month later', async () => 
   const { handler } = await fromGuide('renew');
   const sendAt = new Date('2030-03-15T12:00Z');
   const job = { messageType: 'renewal.due', payload: { memberId: 'M', since: sendAt, zone: 'UTC' } };
-  await box.query("INSERT INTO members VALUES ('M')");
+  await box.query("INSERT INTO memberships VALUES ('M')");
   await transaction(({ inbox }) =>
     inbox.add([
       { ...job, sendAt },
