@@ -1,7 +1,7 @@
 /** What the guide to schedules says, beyond the tests that it shows. */
 import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeEach, expect, inject, test, vi } from 'vitest';
-import { withTransaction } from '../../shared/lambda/postgres/index.ts';
+import { inboxHandler, withTransaction } from '../../shared/lambda/postgres/index.ts';
 import { cron } from '../../shared/schedule/index.ts';
 import { testRelaybox } from '../../shared/testing/index.ts';
 import { extract } from '../support/guides.ts';
@@ -96,4 +96,38 @@ test('a trial is first charged at its end, and then a month later', async () => 
   );
   for (const days of [0, 25, 25, 25]) await runAfter(days, handler);
   expect(await charges()).toEqual(['M 03-15T12', 'M 04-15T12']);
+});
+
+const DAYS_OF_MONTH = { 'the 1st': '1', 'the 5th': '5', 'every day': '*' };
+const changes = [...page.matchAll(/^\| From (.*?) to (.*?) \| (.*?) \| (.*?) \|/gm)];
+
+test.each([0, 1, 2])('row %i of the table of changes has the runs that follow a deployment', async (row) => {
+  const [, from, to, leftAlone, addedAgain] = changes[row];
+  const runs = { fixed: [], alone: [], again: [] };
+  const note = ({ messageType, jobKey, scheduledAt }) =>
+    void runs[messageType === 'fixed' ? 'fixed' : jobKey].push(scheduledAt);
+  function release(days: string) {
+    const schedule = cron(`0 0 ${DAYS_OF_MONTH[days]} * *`, 'UTC');
+    return inboxHandler({
+      fixed: { schedule, handle: note },
+      keyed: { schedule: () => schedule, handle: note },
+    });
+  }
+  const add = (jobKey: string) =>
+    transaction(({ inbox }) => inbox.add({ messageType: 'keyed', jobKey, payload: {}, repeat: true }));
+
+  const [before, after] = [release(from), release(to)];
+  for (const jobKey of ['alone', 'again']) await add(jobKey);
+  // From 30 January to 3 March.
+  for (const days of [0, 32]) await runAfter(days, before);
+  for (const times of Object.values(runs)) times.length = 0;
+  await add('again');
+  // To 3, 4 and 5 March, 1, 2 and 5 April, and 1 and 5 May.
+  for (const days of [0, 1, 1, 27, 1, 3, 26, 4]) await runAfter(days, after);
+
+  const format = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'long', timeZone: 'UTC' });
+  const firstTwo = (times: Date[]) => times.slice(0, 2).map(format.format).join(', ');
+  expect(firstTwo(runs.alone)).toBe(leftAlone.split('.')[0]);
+  expect(firstTwo(runs.again)).toBe(addedAgain.split('.')[0]);
+  expect(firstTwo(runs.fixed)).toBe(addedAgain.split('.')[0]);
 });
