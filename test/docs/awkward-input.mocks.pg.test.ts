@@ -2,6 +2,8 @@
 import { createHmac, randomUUID } from 'node:crypto';
 import pg from 'pg';
 import { afterAll, afterEach, beforeEach, describe, expect, inject, onTestFinished, test, vi } from 'vitest';
+import { massTransit } from '../../examples/mappings/mass-transit.ts';
+import { nServiceBus } from '../../examples/mappings/n-service-bus.ts';
 import { warnOnce } from '../../shared/core/warn.ts';
 import { messageId } from '../../shared/index.ts';
 import { createIngest, inboxHandler, withTransaction } from '../../shared/lambda/postgres/index.ts';
@@ -91,7 +93,8 @@ describe('the webhook', () => {
 describe('the mappings', () => {
   /** Every body arrives twice. */
   async function ingest(name: string, bodies: readonly unknown[]) {
-    const ingest = createIngest({ source: 'outside', mapping: (await foreign('mappings'))[name] });
+    const mappings = { ...(await foreign('mappings')), massTransit, nServiceBus };
+    const ingest = createIngest({ source: 'outside', mapping: mappings[name] });
     expect(await ingest(eventOf([...bodies, ...bodies]))).toEqual({ batchItemFailures: [] });
     return await stored();
   }

@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeEach, expect, inject, test } from 'vitest';
+import { debezium } from '../../examples/mappings/debezium.ts';
 import { createIngest, type Mapping } from '../../shared/lambda/postgres/index.ts';
 import { readSettings } from '../../shared/lambda/settings/environment.ts';
 import { testRelaybox } from '../../shared/testing/index.ts';
 import { type Change, cloudEvent, ownFormat } from '../events/debezium.ts';
-import { extract } from '../support/guides.ts';
 import { watchWarnings } from '../support/warnings.ts';
 
 const box = await testRelaybox({ url: inject('postgresUrl') });
@@ -31,9 +31,6 @@ const changes: Change[] = [
   { op: 't', lsn: 600, table: 'orders' },
 ];
 
-const guidesMapping = async (): Promise<Mapping> =>
-  (await import(`${extract('receive-foreign-events')}/debezium.ts`)).debezium;
-
 /** Resolves to all rows of the inbox. */
 async function ingest(events: readonly unknown[], mapping?: Mapping) {
   const Records = events.map((event) => ({
@@ -52,16 +49,15 @@ test.each([
   ['CloudEvents without schemas', cloudEvent, false],
   ['its own format', ownFormat, true],
   ['its own format without schemas', ownFormat, false],
-])("the guide's mapping keeps each of Debezium's changes once, in %s", async (_, write, schemas) => {
+])("the example's mapping keeps each of Debezium's changes once, in %s", async (_, write, schemas) => {
   const warnings = watchWarnings();
-  const mapping = await guidesMapping();
   const events = changes.map((change) => write(change, schemas));
-  const stored = await ingest(events, mapping);
+  const stored = await ingest(events, debezium);
   expect(stored).toMatchObject(
     changes.map(({ op, table = 'customers' }) => ({ type: `public.${table}.${op}`, state: 0 })),
   );
   expect(stored[4]?.payload).toBe('{"before":null,"after":{"id":"9007199254740993","name":"Ada"}}');
-  expect(await ingest(events, mapping)).toEqual(stored);
+  expect(await ingest(events, debezium)).toEqual(stored);
   expect(warnings()).toEqual([]);
 });
 
@@ -69,10 +65,10 @@ test('the warning about a lost change leads to the mapping, which then takes eve
   const events = snapshot.map((change) => cloudEvent(change));
   expect(await ingest(events)).toHaveLength(1);
   expect(JSON.stringify(box.logs)).toContain('receive-foreign-events.md#switch-a-running-inbox');
-  expect(await ingest(events, await guidesMapping())).toHaveLength(1 + snapshot.length);
+  expect(await ingest(events, debezium)).toHaveLength(1 + snapshot.length);
 });
 
 test('a tombstone, a heartbeat and an update without a position are unreadable', async () => {
   const events = [null, { ts_ms: 1 }, cloudEvent({ op: 'u', lsn: null })];
-  expect(await ingest(events, await guidesMapping())).toMatchObject(events.map(() => ({ state: 3 })));
+  expect(await ingest(events, debezium)).toMatchObject(events.map(() => ({ state: 3 })));
 });

@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { expect, it } from 'vitest';
+import { massTransit } from '../../examples/mappings/mass-transit.ts';
+import { nServiceBus } from '../../examples/mappings/n-service-bus.ts';
 import { drop, type Mapping, mapRecord } from '../../shared/message/envelope/mapping.ts';
 import { names, UNREADABLE_TYPE } from '../../shared/message/envelope/names.ts';
 import { METADATA_ATTRIBUTE } from '../../shared/message/envelope/plain-attributes.ts';
@@ -38,9 +40,10 @@ it.each([
   ['massTransit', 'masstransit', [{ id: 'mt-1', correlationId: 'c-1', payload }]],
   ['nServiceBus', 'nservicebus', [{ id: 'nsb-1', messageType: 'Shop.OrderPlaced', payload }]],
   ['byMetadataId', 'metadata-data-with-id', [{ id: messageId('shop.berlin', '1'), payload }]],
-])("the guide's mapping %s reads %s", (name, file, messages) => {
+])('the mapping %s reads %s', (name, file, messages) => {
   const body = JSON.stringify(JSON.parse(read(`test/events/records/${file}.json`)).record.body);
-  expect(mapRecord({ messageId: 'sqs-1', body }, mappingOfGuide(name))).toMatchObject({ messages });
+  const mapping = { massTransit, nServiceBus }[name] ?? mappingOfGuide(name);
+  expect(mapRecord({ messageId: 'sqs-1', body }, mapping)).toMatchObject({ messages });
 });
 
 it.each([
