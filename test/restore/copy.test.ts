@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Cleanup } from '../../local/cleanup.ts';
 import { installFromConda } from '../support/conda.ts';
-import { copySteps, ownerSql } from './guide.ts';
+import { copySteps } from './guide.ts';
 import { fillEveryStage } from './incident.ts';
 import { deployLogins } from './migrate-function.ts';
 import { Server } from './server.ts';
@@ -49,7 +49,8 @@ it.each(['master', 'migrator'] as const)(
     await psql(copy.urlOf('master'), 'CREATE DATABASE rehearsal');
     for (const name of ['postgres', 'rehearsal']) {
       await psql(at(copy.url, name), 'CREATE EXTENSION citext');
-      const sql = ownerSql.replace('…', new URL(copy.url).password).replace(' app ', ` ${name} `);
+      const sql = `CREATE ROLE migrator LOGIN CREATEROLE PASSWORD '${new URL(copy.url).password}';
+        GRANT CREATE ON DATABASE ${name} TO migrator; GRANT CREATE ON SCHEMA public TO migrator;`;
       if (owner !== 'master') await psql(at(copy.urlOf('master'), name), sql);
     }
     const rehearsal = [1, 3, 4].map((number) => copySteps[number - 1].commands).join('');

@@ -52,6 +52,3 @@ export const copySteps = (copySection.match(/^\d+\. .*\n(?: .*\n|\n)*/gm) ?? [])
   const own = text.match(/(?<=```sh\n).*?(?= *```)/gs) ?? [];
   return { text, commands: [...linked, ...own].join('') };
 });
-
-/** The SQL that prepares a copy for another login than the master user. */
-export const ownerSql = /^```sql\n(.*?)^```/ms.exec(copySection)?.[1] ?? '';
