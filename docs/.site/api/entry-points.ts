@@ -3,7 +3,7 @@
 import { globSync, mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Application, Converter } from 'typedoc';
+import { Application, Converter, OptionDefaults } from 'typedoc';
 import { CompactTheme } from './theme.ts';
 
 /** Returns each page's text by its file name. */
@@ -13,6 +13,7 @@ export async function entryPointPages(): Promise<Map<string, string>> {
   const app = await Application.bootstrapWithPlugins({
     entryPoints: [...entries.map(({ source }) => `../../../${source}.ts`), 'other-types.ts'],
     out: out.path,
+    blockTags: [...OptionDefaults.blockTags, '@signature'],
   });
   app.renderer.defineTheme('compact', CompactTheme);
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {

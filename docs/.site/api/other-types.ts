@@ -5,16 +5,10 @@
 export type { OwnMigrationProps } from '../../../infra/constructs/migration/own-migrations.ts';
 export type { ConnectionHost } from '../../../shared/engines/common/connection-settings.ts';
 export type { WorkerState } from '../../../shared/host/worker.ts';
-export type { Get } from '../../../shared/inbox/add/status.ts';
 export type { Rate } from '../../../shared/inbox/store/store.ts';
 export type { Ending } from '../../../shared/inbox/worker/options.ts';
 export type { WithInboxStore, WithOutboxStore } from '../../../shared/lambda/own/stores.ts';
-export type {
-  GivenHandler,
-  HandlerContextOf,
-  HandlerOf,
-} from '../../../shared/lambda/transaction/bound-handler.ts';
-export type { Add } from '../../../shared/message/add.ts';
+export type { GivenHandler, HandlerOf } from '../../../shared/lambda/transaction/bound-handler.ts';
 export type { ReadMessage } from '../../../shared/message/envelope/read-message.ts';
 export type { InboxMessageId } from '../../../shared/message/inbox-message.ts';
 export type { RelayOptions } from '../../../shared/outbox/relay-options.ts';
