@@ -7,7 +7,7 @@ import type { Trial } from '../trial.ts';
 
 const APP = 'node test/cloud/filtered/app.ts';
 
-/** In the default format, the headers or the quotes would each make SNS's filter drop this message. */
+/** In the format `relaybox`, the headers or the quotes would each make SNS's filter drop this message. */
 const announcement = (region: string) => ({
   id: randomUUID(),
   destination: 'announcements',

@@ -30,7 +30,7 @@ const relaybox = new Relaybox(stack, 'Relaybox', {
   logins: { tables: ['public.parcel_log'] },
   tables: { schema: 'shipping' },
   destinations: {
-    parcels: Destination.topic(topic, { keyed: true }),
+    parcels: Destination.topic(topic, { format: 'relaybox', keyed: true }),
     events: new EmulatedBus(eventBus, { keyed: false }),
   },
   inboxes: [{ source: 'shipping', fifo: true }, { source: 'shipping' }],

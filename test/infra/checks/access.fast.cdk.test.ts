@@ -217,16 +217,24 @@ describe('function → queue and its key', () => {
 
 describe('relay → topic or bus', () => {
   test.each<Case<Destination>>([
-    ['an encrypted topic', 'PASS', (s) => Destination.topic(topic(s, { masterKey: key(s) }))],
+    [
+      'an encrypted topic',
+      'PASS',
+      (s) => Destination.topic(topic(s, { masterKey: key(s) }), { format: 'relaybox' }),
+    ],
     [
       'a key that refuses the account',
       'FAIL',
-      (s) => Destination.topic(topic(s, { masterKey: closedKey(s) })),
+      (s) => Destination.topic(topic(s, { masterKey: closedKey(s) }), { format: 'relaybox' }),
     ],
     [
       "another account's topic",
       'UNKNOWN',
-      (s) => Destination.topic(sns.Topic.fromTopicArn(s, 'Topic', foreign('sns')), { encryption: 'none' }),
+      (s) =>
+        Destination.topic(sns.Topic.fromTopicArn(s, 'Topic', foreign('sns')), {
+          format: 'relaybox',
+          encryption: 'none',
+        }),
     ],
     [
       "another account's bus",
@@ -341,7 +349,10 @@ describe('function → AWS services', () => {
   });
 
   test('a topic needs the SNS endpoint', () => {
-    const found = findings((s) => ({ vpc: isolated(s), destinations: { out: Destination.topic(topic(s)) } }));
+    const found = findings((s) => ({
+      vpc: isolated(s),
+      destinations: { out: Destination.topic(topic(s), { format: 'relaybox' }) },
+    }));
     expect(found.join()).toContain('InterfaceVpcEndpointAwsService.SNS');
   });
 

@@ -85,7 +85,7 @@ test('too many destinations get the advice of a topic, which reaches the same qu
   const cured = findings((stack) => {
     const topic = new sns.Topic(stack, 'Partners');
     for (const queue of queuesIn(stack)) topic.addSubscription(new subscriptions.SqsSubscription(queue));
-    return { destinations: { partners: Destination.topic(topic) } };
+    return { destinations: { partners: Destination.topic(topic, { format: 'relaybox' }) } };
   });
   expect(answerOn(cured, 'limits')).toBe('PASS');
 });

@@ -122,8 +122,8 @@ test('a destination must have a legal name, and lead somewhere', () => {
         'my orders': Destination.queue(queue),
         contradicted: Destination.queue(queue, { queueFacts: { fifo: true } }),
         bus: Destination.eventBus(new events.EventBus(stack, 'Bus') as events.IEventBus),
-        topic: Destination.topic(new sns.Topic(stack, 'Topic')),
-        subscribed: Destination.topic(subscribed, { keyed: true }),
+        topic: Destination.topic(new sns.Topic(stack, 'Topic'), { format: 'relaybox' }),
+        subscribed: Destination.topic(subscribed, { format: 'relaybox', keyed: true }),
       },
     };
   });

@@ -124,7 +124,10 @@ test('the advice to choose plain names the subscriptions and rules that it would
     rule('Foreign', { source: ['other'] }, '$.detail.data');
     return {
       source: 'shop',
-      destinations: { topic: Destination.topic(topic), bus: Destination.eventBus(bus) },
+      destinations: {
+        topic: Destination.topic(topic, { format: 'relaybox' }),
+        bus: Destination.eventBus(bus),
+      },
     };
   }).join('\n');
   expect(found).toContain('change App/Audit, because');

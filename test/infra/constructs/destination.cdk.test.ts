@@ -42,7 +42,10 @@ function stackWith(options: Pick<QueueDestinationOptions, 'format'>): Stack {
     }),
     destinations: {
       q: Destination.queue(sqs.Queue.fromQueueAttributes(stack, 'Queue', queue), options),
-      t: Destination.topic(sns.Topic.fromTopicArn(stack, 'Topic', arn('sns', 't')), options),
+      t: Destination.topic(sns.Topic.fromTopicArn(stack, 'Topic', arn('sns', 't')), {
+        format: 'relaybox',
+        ...options,
+      }),
       b: Destination.eventBus(
         events.EventBus.fromEventBusArn(stack, 'Bus', arn('events', 'event-bus/b')),
         options,
@@ -77,6 +80,22 @@ test('the relay and the producers are told of the plain format', () => {
 
 test('an unknown format is refused', () => {
   expect(() => stackWith({ format: 'Plain' as never })).toThrow(/Shop\/Queue.*format.*plain/s);
+});
+
+const WHICH_FORMAT = /already sends.*"relaybox".*new topic.*"plain"/;
+
+test('a topic without a format is refused, by the compiler and at the synth', () => {
+  const topic = new sns.Topic(newStack(), 'Orders') as sns.ITopic;
+  // @ts-expect-error: the options are required
+  expect(() => Destination.topic(topic)).toThrow(WHICH_FORMAT);
+  // @ts-expect-error: the format is required
+  expect(() => Destination.topic(topic, { keyed: true })).toThrow(/Orders needs a `format`/);
+});
+
+test.each([arn('sns', 't'), { arn: arn('sns', 't') }])('the ready-made app refuses the topic %j', (t) => {
+  const synth = () => theApp({ 'relaybox:destinations': { t } });
+  expect(synth).toThrow('relaybox:destinations.t is a topic');
+  expect(synth).toThrow(WHICH_FORMAT);
 });
 
 test('the ready-made app passes a format on', () => {

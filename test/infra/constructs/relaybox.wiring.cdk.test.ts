@@ -50,7 +50,7 @@ describe('a stack that uses most options', () => {
     planHints: 'index',
     logEncryptionKey: new kms.Key(stack, 'LogKey') as kms.IKey,
     destinations: {
-      topic: Destination.topic(new sns.Topic(stack, 'Topic', { fifo: true })),
+      topic: Destination.topic(new sns.Topic(stack, 'Topic', { fifo: true }), { format: 'relaybox' }),
       declared: Destination.queue(byToken('Declared'), { queueFacts: { fifo: true } }),
       undeclared: Destination.queue(byToken('Undeclared')),
     },

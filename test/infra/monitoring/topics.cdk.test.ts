@@ -23,7 +23,10 @@ const METRIC = 'NumberOfNotificationsFilteredOut-InvalidAttributes';
 const topicIn = (stack: Stack) => new sns.Topic(stack, 'Out') as sns.ITopic;
 
 function publishTo(stack: Stack, topics: Record<string, sns.ITopic>): void {
-  const destinations = Object.entries(topics).map(([name, topic]) => [name, Destination.topic(topic)]);
+  const destinations = Object.entries(topics).map(([name, topic]) => [
+    name,
+    Destination.topic(topic, { format: 'relaybox' }),
+  ]);
   new Relaybox(stack, 'Relaybox', {
     source: 'shop',
     database: databaseIn(stack),

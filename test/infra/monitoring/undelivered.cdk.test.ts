@@ -41,7 +41,9 @@ function ruleTo(stack: Stack, queue: sqs.IQueue, props: events.RuleProps = {}, i
 }
 
 const toTopics = (...topics: sns.ITopic[]) => ({
-  destinations: Object.fromEntries(topics.map((topic) => [topic.node.id, Destination.topic(topic)])),
+  destinations: Object.fromEntries(
+    topics.map((topic) => [topic.node.id, Destination.topic(topic, { format: 'relaybox' })]),
+  ),
 });
 const otherStack = (stack: Stack) => new Stack(stack.node.root as App, 'Other', { env });
 /** This Aspect runs after Relaybox's own. */

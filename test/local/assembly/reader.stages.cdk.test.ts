@@ -130,7 +130,10 @@ describe('two stages of one service', () => {
       'the topic out',
       (stack) => ({
         destinations: {
-          out: Destination.topic(new sns.Topic(stack, 'Out', { topicName: 'out' }), { keyed: false }),
+          out: Destination.topic(new sns.Topic(stack, 'Out', { topicName: 'out' }), {
+            format: 'relaybox',
+            keyed: false,
+          }),
         },
       }),
     ],

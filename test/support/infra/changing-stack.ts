@@ -50,7 +50,12 @@ export function synthesise(change: Change, { port, ca }: { port: number; ca: str
     source: 'shop',
     database: Database.fromSecret(secret, { ...address, vpc, ...change.database?.(stack) }),
     tables: { schema: 'relaybox' },
-    destinations: { orders: Destination.topic(new sns.Topic(stack, 'Orders', { fifo: true }), change.topic) },
+    destinations: {
+      orders: Destination.topic(
+        new sns.Topic(stack, 'Orders', { fifo: true }),
+        change.topic ?? { format: 'relaybox' },
+      ),
+    },
     inboxes: [{ source: 'payments', messageTypes: ['order.paid'] }],
     ...change.props?.(stack),
   });

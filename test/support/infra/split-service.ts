@@ -174,7 +174,9 @@ function destinationIn(
         queue({ queueName: 'secret', encryptionMasterKey: new kms.Key(partner, 'Key') }),
       );
     case 'topic':
-      return Destination.topic(new sns.Topic(partner, target, { topicName: 'orders' }));
+      return Destination.topic(new sns.Topic(partner, target, { topicName: 'orders' }), {
+        format: 'relaybox',
+      });
     case 'bus':
       return Destination.eventBus(new events.EventBus(partner, target, { eventBusName: 'orders' }));
     case 'imported queue': {

@@ -14,10 +14,10 @@ const topicIn = (stack: Stack, fifo = false) =>
 test.each<[string, boolean, (stack: Stack) => Destination]>([
   ['a standard queue', true, (stack) => Destination.queue(queueIn(stack))],
   ['a standard queue without keys', true, (stack) => Destination.queue(queueIn(stack), { keyed: false })],
-  ['a standard topic', true, (stack) => Destination.topic(topicIn(stack))],
+  ['a standard topic', true, (stack) => Destination.topic(topicIn(stack), { format: 'relaybox' })],
   ['a keyed standard queue', false, (stack) => Destination.queue(queueIn(stack), { keyed: true })],
   ['a FIFO queue', false, (stack) => Destination.queue(queueIn(stack, true), { keyed: false })],
-  ['a FIFO topic', false, (stack) => Destination.topic(topicIn(stack, true))],
+  ['a FIFO topic', false, (stack) => Destination.topic(topicIn(stack, true), { format: 'relaybox' })],
   ["the service's inbox", false, () => Destination.inbox()],
   ['a bus', false, (stack) => Destination.eventBus(new events.EventBus(stack, 'Bus') as events.IEventBus)],
   [
