@@ -68,6 +68,18 @@ test('the trial has the outputs that its commands name', () => {
   expectOutputs(cloneWith(text).synth(), text);
 });
 
+test('the pasted settings give Relaybox a schema, and an app without that line keeps its tables in public', () => {
+  const { synth } = cloneWith(ownFunctions());
+  const schemasOf = (template: Template) =>
+    new Set(
+      Object.values(template.findResources('AWS::Lambda::Function')).flatMap(
+        ({ Properties }) => Properties.Environment?.Variables?.RELAYBOX_SCHEMA ?? [],
+      ),
+    );
+  expect(schemasOf(synth())).toEqual(new Set(['messaging']));
+  expect(schemasOf(synth({ 'relaybox:schema': undefined }))).toEqual(new Set(['public']));
+});
+
 test.each([
   ['the app', {}],
   ['a trial without the example', { 'relaybox:trial': true, 'relaybox:example': false }],
