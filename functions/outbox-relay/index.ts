@@ -6,5 +6,5 @@ import { prepare } from '../../shared/lambda/runtime/prepare.ts';
 // Every deployed relay sends wakes.
 await Promise.all([import('../../shared/publish/sqs.ts'), prepare(relayEngine)]);
 
-/** The outbox relay: started by wakes and by a schedule. */
+/** The outbox relay: started by wakes and by sweeps. */
 export const handler = relayFor(relayEngine)();

@@ -1,7 +1,7 @@
 import type { DeploymentFacts, FunctionFacts, QualifierFacts } from './facts.ts';
 import { pass, type Result, warning } from './finding.ts';
 
-/** Relaybox's queues and schedules name the function itself, so they pass by its aliases and versions. */
+/** Relaybox's queues and sweeps name the function itself, so they pass by its aliases and versions. */
 export function checkAliases({ functions, eventSources, owner }: DeploymentFacts): Result[] {
   // An app can point an event source at an alias by an override. That source is then not among these.
   const triggered = functions.filter(

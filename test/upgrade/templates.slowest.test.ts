@@ -10,7 +10,7 @@ import { LAYOUTS, type Layout, splitService } from '../support/infra/split-servi
 process.env['CDK_VALIDATION'] = 'false';
 
 /** Parts of the names of resources, properties, policies and layouts that this version changes on purpose. Empty it after a release. */
-const CHANGED: readonly string[] = [];
+const CHANGED: readonly string[] = ['MaintainSilent'];
 
 /** Of an asset, of a Lambda version, and of a migration's settings. */
 const HASH = /[0-9a-f]{64}|[0-9a-f]{32}\b|\([0-9a-f]{8}\)/g;

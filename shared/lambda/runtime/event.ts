@@ -23,13 +23,13 @@ export function isSweep(event: unknown): boolean {
 }
 
 /**
- * Call it after a sweep, in a function that people may send messages to. A bare payload looks like a schedule's input,
+ * Call it after a sweep, in a function that people may send messages to. A bare payload looks like the input of an EventBridge schedule,
  * so the sweep must run. But success would make its sender delete it.
  */
 export function refuseBarePayload(event: unknown, who: string): void {
   if (!isBarePayload(event)) return;
   throw new ConfigurationError(
-    `${who} was invoked with content that it cannot take as a message. It has only run a sweep. Send messages through an SQS queue, or with inbox.add. In relaybox local, invoke the message type instead of the function. Let a schedule or a warmer send {"sweep":true}.`,
+    `${who} was invoked with content that it cannot take as a message. It has only run a sweep. Send messages through an SQS queue, or with inbox.add. In relaybox local, invoke the message type instead of the function. Let EventBridge or a warmer send {"sweep":true}.`,
   );
 }
 

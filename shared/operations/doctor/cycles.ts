@@ -1,4 +1,4 @@
-/** Whether the relay and maintain keep to their schedules, judging by what they record. */
+/** Whether the relay and maintain keep to their sweeps' intervals, judging by what they record. */
 import { defaults } from '../../core/defaults.ts';
 import { type Found, warning } from '../port/findings.ts';
 import type { Deployment, Operations } from '../port/port.ts';
@@ -51,7 +51,7 @@ export async function relaysOf(store: Operations): Promise<Relays> {
 function twoRelaySweeps(schedules: Row | undefined, secondsSinceCycle: number): number {
   const served = servedPeriod(schedules, secondsSinceCycle);
   if (served > 0) return served;
-  // A relay without destinations marks none as served. Under `sleep`, it has the same schedule as maintain.
+  // A relay without destinations marks none as served. Under `sleep`, it has the same interval as maintain.
   return 2 * (maintainInterval(schedules) ?? 0);
 }
 
@@ -70,7 +70,7 @@ function servedPeriod(schedules: Row | undefined, secondsSinceCycle: number): nu
 }
 
 const WHY_STOPPED =
-  "Look for errors in its logs. If it is not being invoked, check its schedule and its reserved concurrency. If its writes fail, check the database's free storage, which the doctor cannot see.";
+  "Look for errors in its logs. If it is not being invoked, check its sweep and its reserved concurrency. If its writes fail, check the database's free storage, which the doctor cannot see.";
 
 /** The doctor's findings about relays. */
 export function ofRelays({ cycles, staleSeconds }: Relays): readonly Found[] {

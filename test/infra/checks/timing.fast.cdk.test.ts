@@ -164,8 +164,8 @@ describe('late sweeps are dropped', () => {
     });
     expect(messageOf(facts, 'sweep-retries', 'App/Relaybox/Sweep')).toMatchInlineSnapshot(`
       "  FAIL sweep-retries · App/Relaybox/Sweep
-          The schedule retries up to 185 times. The schedule keeps an undelivered sweep for 1 day. Lambda retries App/Relaybox/Relay up to 2 times. Stale sweeps will pile up during an outage.
-          Fix: set retryAttempts: 0 on the schedule, maxEventAge: Duration.seconds(60) on the schedule, retryAttempts: 0 on the function."
+          EventBridge Scheduler retries up to 185 times. EventBridge Scheduler keeps an undelivered sweep for 1 day. Lambda retries App/Relaybox/Relay up to 2 times. Stale sweeps will pile up during an outage.
+          Fix: set retryAttempts: 0 on the sweep's target, maxEventAge: Duration.seconds(60) on the sweep's target, retryAttempts: 0 on the function."
     `);
   });
 
