@@ -52,6 +52,12 @@ test('an empty tenant is refused, although the other filters would do', async ()
   expect(await db.count('inbox', { state: State.Failed })).toBe(1);
 });
 
+test('a tenant that is empty or too long is refused with the reason', async () => {
+  expect((await run('discard', '--all', '--tenant', '', ...signed)).stderr).toContain('--tenant is empty');
+  expect((await run('list', '--tenant', 'x'.repeat(201))).stderr).toContain('1 to 200 characters');
+  expect((await run('list', '--tenant', '🙂'.repeat(200))).code).toBe(0);
+});
+
 test.each(['outbox', 'inbox'] as const)(
   'the views of the %s name a tenant only if there is one',
   async (box) => {

@@ -4,8 +4,18 @@ import { text, whole } from '../../core/input.ts';
 import { isUuid } from '../../message/id.ts';
 
 // PostgreSQL can't store NUL in text.
-export const string = (max: number, min = 1) =>
-  v.pipe(text(min, max), v.excludes('\0', 'a string with no NUL characters'));
+const withoutNul = v.excludes<string, '\0', string>('\0', 'a string with no NUL characters');
+
+export const string = (max: number, min = 1) => v.pipe(text(min, max), withoutNul);
+
+/** Its length counts an emoji as one character, where `length` counts two. */
+export const tenant = v.pipe(
+  v.custom<string>(
+    (value) => typeof value === 'string' && /^.{1,200}$/su.test(value),
+    'a string of 1 to 200 characters',
+  ),
+  withoutNul,
+);
 
 const uuidOrBlank = v.pipe(
   v.string('a UUID'),
