@@ -1,4 +1,5 @@
 import { afterAll, beforeEach, expect, it } from 'vitest';
+import { shellQuote } from '../../../../shared/operations/wording/format.ts';
 import { cli } from '../../../support/cli.ts';
 import { engine } from '../../../support/engine/engine.ts';
 import { operatingOn } from '../../../support/engine/operations.ts';
@@ -51,6 +52,29 @@ it('a backlog behind a cap is a note, and a warning after a day', async () => {
   ]);
   await add('acme', 1, 2 * DAY);
   expect(await findings()).toMatchObject([{ severity: 'warning' }]);
+});
+
+it("the doctor's notes on a hold and on a cap list the messages of that tenant", async () => {
+  await add('importer', 2, 2 * HOUR);
+  await claim(2, 1);
+  await add("Ann's gym", 1, HOUR);
+  await hold("Ann's gym");
+  const notes = await findings();
+  expect(notes.map(({ action }) => action?.tenant)).toEqual(["Ann's gym", 'importer']);
+  expect(notes.map(({ todo }) => todo.split('\n').at(-1))).toEqual([
+    `relaybox list --state due --type order.placed --tenant ${shellQuote("Ann's gym")}`,
+    'relaybox list --state due --type order.placed --tenant importer',
+  ]);
+});
+
+it('show names the hold of a due message, and requeue --now for its tenant points to resume', async () => {
+  await add('acme', 1, DAY);
+  const id = await throttle();
+  expect(await says('show', id)).toMatch(/Pending: due, but its tenant is held until 20/);
+  const { stderr } = await cli(['requeue', '--all', '--tenant', 'acme', '--now', '--yes', '--url', db.url]);
+  expect(stderr).toContain('relaybox resume --type');
+  await ask({ command: 'resume', ...LANE });
+  expect(await says('show', id)).toMatch(/Pending: due$/m);
 });
 
 it('trace and requeue --now say that a tenant is held, and only resume ends that', async () => {
