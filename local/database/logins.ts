@@ -9,12 +9,15 @@ import { UsageError } from '../../shared/core/errors.ts';
 import { Logins, loginUrl } from '../../shared/testing/logins.ts';
 import type { LocalDatabase } from './app-databases.ts';
 import type { AppLogin } from './database.ts';
+import { followRoles } from './former-roles.ts';
 
 /** Only for the embedded server, because the logins are never dropped. */
 export class AppLogins {
   readonly #databases: readonly LocalDatabase[];
   /** By the database's URL. */
   readonly #opened = new Map<string, Logins>();
+  /** The logins that have lost their former roles. */
+  readonly #followed = new Set<string>();
   #lastTurn: Promise<unknown> = Promise.resolve();
 
   constructor(databases: readonly LocalDatabase[]) {
@@ -44,6 +47,8 @@ export class AppLogins {
     // A role that a DBA has made on AWS is missing here. The login can do without it, unless it has nothing else.
     const existing = await logins.existing(roles);
     if (tables.length === 0 && roles.length > 0 && existing.length === 0) throw missingRoles(user, roles);
+    if (!this.#followed.has(user)) await followRoles(url, login);
+    this.#followed.add(user);
     await logins.setUp({ ...login, roles: existing }).catch((cause: unknown) => {
       throw new UsageError(`Could not set up the login ${user}: ${errorText(cause)}`, { cause });
     });

@@ -8,3 +8,6 @@ export interface DeployStep {
   /** The folder in the function's bundle, as a path from the directory of the synth. */
   readonly folder?: string;
 }
+
+/** The type of the custom resource that revokes the roles which leave `logins.roles`. */
+export const LISTED_ROLES = 'Custom::RelayboxRoles';

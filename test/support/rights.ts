@@ -55,6 +55,7 @@ export async function startRightsServer() {
   return {
     version: Math.floor(Number(rows[0].server_version_num) / 10_000),
     sql,
+    urlOf,
     adminOf,
     /** A deployment's last step. Resolves to its warnings. */
     async deploy(logins: Logins = ALL, tables?: TableNames): Promise<readonly string[]> {

@@ -33,8 +33,8 @@ const PSEUDO: Properties = {
   'AWS::Region': 'eu-west-1',
   'AWS::AccountId': '123456789012',
 };
-/** Only triggers run here. The CDK's other custom resources call services that have no stand-in. */
-const isCustom = ({ type }: { type: string }) => type === 'Custom::Trigger';
+/** The CDK's other custom resources call services that have no stand-in. */
+const isCustom = ({ type }: { type: string }) => ['Custom::Trigger', 'Custom::RelayboxRoles'].includes(type);
 
 export class Stack {
   resources = new Map<string, Resource>();

@@ -69,6 +69,19 @@ test("schedules, commands, saves and reloads work with the logins, and a DBA's r
   await run.stop();
 });
 
+test('a reload revokes the role that has left the list, and keeps one that an SQL file has granted', async () => {
+  const sql = `${NOTES} CREATE ROLE sweeper; CREATE POLICY every ON notes TO sweeper USING (true);
+    CREATE ROLE gate NOINHERIT IN ROLE sweeper; CREATE ROLE auditor; CREATE ROLE shop_producer IN ROLE auditor`;
+  const listing = (role: string) => project({ prefix: 'shop', tables: ['notes'], roles: [role] }, sql);
+  const run = await laptopWith(EMBEDDED, listing('sweeper'));
+  expect(await asking(run)('notes')).toBe('shop_producer sees ann,bob');
+
+  run.save('app.mjs', listing('gate')['app.mjs']);
+  await expect.poll(() => asking(run)('notes')).toBe('shop_producer sees ann');
+  expect(await run.rows("SELECT WHERE pg_has_role('shop_producer', 'auditor', 'MEMBER')")).toHaveLength(1);
+  await run.stop();
+});
+
 test('a login whose only role is missing stops the start, until a file of --migrations creates that role', async () => {
   const files = {
     ...project({ prefix: 'shop', roles: ['app'] }, NOTES),

@@ -63,6 +63,23 @@ test("a login gets the application's tables that are named, and follows its secr
   expect([await canWrite('billing'), await canWrite('billing', 'rotated')]).toEqual([false, true]);
 });
 
+test('a role that has left the list works until the clean-up revokes it', async () => {
+  const role = `writers_${process.pid}`;
+  await db.sql({
+    postgres: `CREATE ROLE ${role}; GRANT ALL ON effects TO ${role}`,
+    sqlserver: `CREATE ROLE ${role}; GRANT SELECT, INSERT ON Effects TO ${role}`,
+  });
+  const login = { for: ['consumer'], secretArn: 'shipping' };
+  await deploy([{ ...login, roles: [role] }]);
+  await migrate({ formerRoles: [role] });
+  await deploy([login]);
+  expect(await canWrite('shipping')).toBe(true);
+
+  await migrate({ formerRoles: [role] });
+  expect(await canWrite('shipping')).toBe(false);
+  await db.sql({ postgres: `DROP OWNED BY ${role}; DROP ROLE ${role}`, sqlserver: `DROP ROLE ${role}` });
+});
+
 test("a secret that names the administrator does not change the administrator's password", async () => {
   await serveSecrets(() => ({
     username: new URL(db.url).username,
