@@ -132,3 +132,16 @@ test('a deployment passes if it cannot be recorded', async () => {
   await call(3);
   expect(logged()).toContain('could not be recorded');
 });
+
+test('a role that the list lacks is named in the log, and stops no deployment', async () => {
+  const { db, login, call } = await deployed({
+    RELAYBOX_LOGINS: '[{"for":["handler"],"secretArn":"handler"}]',
+  });
+  await db.sql({
+    postgres: `GRANT pg_monitor TO ${login.username}`,
+    sqlserver: `ALTER ROLE db_datareader ADD MEMBER ${login.username}`,
+  });
+  const logged = warnings();
+  await call(3);
+  expect(logged()).toMatch(/logins.roles does not list.*"roles":\["(pg_monitor|db_datareader)"\]/);
+});
