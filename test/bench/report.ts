@@ -21,6 +21,10 @@ export const GRAPHILE = 'graphile-worker, writes once';
 export const GRAPHILE_TUNED = 'graphile-worker, writes once, tuned';
 export const GRAPHILE_TWICE = 'graphile-worker, can write twice';
 export const SINGLE = 'Single messages';
+export const BATCHES = {
+  batch: 'Batches, one statement per batch',
+  message: 'Batches, one statement per message',
+} as const;
 export const WITH_TENANTS = {
   single: 'Single jobs of 100 tenants',
   batch: 'Batches of 100 tenants',

@@ -1,6 +1,15 @@
 import { expect, test } from 'vitest';
-import { GRAPHILE, GRAPHILE_TUNED, GRAPHILE_TWICE, PG_BOSS, type RaceRow, SINGLE } from './report.ts';
-import { headlines, memoryTable, quietWaitTable, routeTable } from './write-docs.ts';
+import { headlineRatios, memoryTable, rateTable } from './headlines.ts';
+import {
+  BATCHES,
+  GRAPHILE,
+  GRAPHILE_TUNED,
+  GRAPHILE_TWICE,
+  PG_BOSS,
+  type RaceRow,
+  SINGLE,
+} from './report.ts';
+import { quietWaitTable, routeTable } from './write-docs.ts';
 
 type Measured = readonly [name: string, perSecond: number, cpuMs: number];
 
@@ -28,8 +37,8 @@ const races = [
     [GRAPHILE_TUNED, 625, 0.4],
     [GRAPHILE_TWICE, 1250, 0.2],
   ),
-  ...race('One statement per batch', ['inboxBatchHandler', 1000, 0.1], [PG_BOSS, 800, 0.2]),
-  ...race('One statement per message', ['inboxBatchHandler', 100, 0.3], [PG_BOSS, 200, 0.1]),
+  ...race(BATCHES.batch, ['inboxBatchHandler', 1000, 0.1], [PG_BOSS, 800, 0.2]),
+  ...race(BATCHES.message, ['inboxBatchHandler', 900, 0.5], [PG_BOSS, 200, 0.1], [GRAPHILE_TUNED, 600, 0.4]),
 ];
 
 test("the estimate is the ratio of the CPU times, if Relaybox's capped rate leads by more", () => {
@@ -42,14 +51,39 @@ test("the estimate is the ratio of the capped rates, if Relaybox's CPU time lead
   expect(memoryTable(races)).toContain('| pg-boss, with batches of 50 on both sides | 1.25× | 1.3× |');
 });
 
-test("the README has two of the manual's five comparisons: pg-boss, and the tuned graphile-worker", () => {
-  const [head, rule, ...rows] = memoryTable(races);
-  expect(rows).toHaveLength(5);
-  expect(headlines(races)).toEqual([
-    head,
-    rule,
+test("a rate at the default memory is capped by the function's share of a core", () => {
+  expect(rateTable(races).slice(2)).toEqual([
+    '| One message in each transaction | 500 | 290 |',
+    '| Batches of 50, with one statement for each message | 900 | 580 |',
+    '| Batches of 50, with one statement for each batch | 1,000 | 1,000 |',
+  ]);
+});
+
+test('the README takes each pair from its own race, and names the best wait among the peers only', () => {
+  const wait = (busyTenants: number, name: string, p50Ms: number) => ({
+    busyTenants,
+    name,
+    p50Ms,
+    p95Ms: p50Ms,
+    maxWaitMs: 5_000,
+    perSecond: 100,
+  });
+  const quietWaits = [
+    wait(1, 'pg-boss', 33),
+    wait(1, 'DBOS', 16),
+    wait(80, 'Relaybox, with a cap', 400),
+    wait(80, 'DBOS', 5_000),
+  ];
+  const latencies = [
+    { table: 'alone', name: GRAPHILE_TUNED, network: 'none', p50Ms: 5, p99Ms: 9 },
+    { table: 'alone', name: GRAPHILE_TUNED, network: 'simulated', p50Ms: 13, p99Ms: 16 },
+  ] as const;
+  expect(headlineRatios({ races, latencies, quietWaits }).slice(2)).toEqual([
     '| pg-boss, one message in each transaction | 3.13× | 1.4× |',
     '| graphile-worker, in a hand-tuned transaction | 0.80× | 0.4× |',
+    "| The same, against Relaybox's batches with one statement for each message | 1.50× | 0.8× |",
+    '',
+    expect.stringMatching(/ 13 ms after .* 16 ms beside one backlog, and over 5 s beside 80/),
   ]);
 });
 
