@@ -14,7 +14,7 @@ export async function readmeStack(
     `${folder}/migrations/1.sql`,
     'CREATE TABLE orders (id text); CREATE TABLE invoices (order_id text)',
   );
-  const code = edit(readFileSync(`${folder}/3.ts`, 'utf8'))
+  const code = edit(readFileSync(`${folder}/4.ts`, 'utf8'))
     .replace('\n\n', '\nexport function write({ cluster, alarmTopic }) {\n')
     .replaceAll(/'([\w-]+\.ts|migrations)'/g, `'${folder}/$1'`);
   writeFileSync(`${folder}/stack.ts`, `${code}}`);
