@@ -12,7 +12,7 @@ const PROGRAMS =
   'awk aws cat curl docker git grep jq mkdir node npm npx pg_dump pg_restore psql record relaybox sam sed sleep ssh';
 const RECORDER = `#!/bin/sh\nprintf "[%s]" "\${0##*/}" "$@" >> "$CALLS/$$"\n`;
 /** What the reader has by the time that a block names it. */
-const FILES = ['here/relaybox/package.json', 'here/shop/relaybox-1.tgz', 'relaybox/relaybox-1.tgz'];
+const FILES = ['here/relaybox/relaybox-1.tgz', 'here/shop/relaybox-1.tgz', 'relaybox/relaybox-1.tgz'];
 
 /** A page's blocks as one text, with each `<placeholder>` filled in. */
 function commandsOf(page: string): string {
