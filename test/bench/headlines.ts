@@ -42,7 +42,7 @@ const PAIRS: readonly Pair[] = [
     inReadme: true,
   },
   {
-    label: "The same, against Relaybox's batches with one statement for each message",
+    label: 'The same, while Relaybox takes batches, with one statement for each message',
     work: BATCHES.message,
     peer: GRAPHILE_TUNED,
     inReadme: true,

@@ -81,7 +81,7 @@ test('the README takes each pair from its own race, and names the best wait amon
   expect(headlineRatios({ races, latencies, quietWaits }).slice(2)).toEqual([
     '| pg-boss, one message in each transaction | 3.13× | 1.4× |',
     '| graphile-worker, in a hand-tuned transaction | 0.80× | 0.4× |',
-    "| The same, against Relaybox's batches with one statement for each message | 1.50× | 0.8× |",
+    '| The same, while Relaybox takes batches, with one statement for each message | 1.50× | 0.8× |',
     '',
     expect.stringMatching(/ 13 ms after .* 16 ms beside one backlog, and over 5 s beside 80/),
   ]);
