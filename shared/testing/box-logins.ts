@@ -44,9 +44,15 @@ export async function createLogins(
 /**
  * Dropping a database ends its sessions, which only a superuser or a member of their login may do. Run it just before
  * that, because a member also gets the policies that name a login.
+ *
+ * PostgreSQL refuses the grant if `logins.roles` makes them members of the administrator. A superuser can do without it.
  */
 export function joinLoginsSql(url: string): string {
-  return `GRANT ${applicationWorkers.map((kind) => userOf(url, kind)).join(', ')} TO CURRENT_USER`;
+  const grant = `GRANT ${applicationWorkers.map((kind) => userOf(url, kind)).join(', ')} TO CURRENT_USER`;
+  return `DO $$ BEGIN
+    EXECUTE concat('${grant}', CASE WHEN current_setting('server_version_num')::int >= 160000 THEN ' WITH INHERIT TRUE' END);
+  EXCEPTION WHEN invalid_grant_operation THEN NULL;
+  END $$`;
 }
 
 /** Run it once the box's database has been dropped. */

@@ -182,11 +182,24 @@ test('boxes share a server and a role, with or without a superuser, and leave no
   expect(warnings()).toEqual([]);
 });
 
-test('without a superuser, a box closes beside an open pool, and leaves no role behind', async () => {
-  const box = await testRelaybox({ url: await administrator('CREATEDB CREATEROLE'), logins: true });
-  const pool = new pg.Pool({ connectionString: box.url, idleTimeoutMillis: 0 }).on('error', () => {});
-  onTestFinished(() => pool.end());
-  await pool.query('SELECT');
+test.each(['INHERIT', 'NOINHERIT'])(
+  'without a superuser, a box closes beside an open pool, and leaves no role behind (%s)',
+  async (inherit) => {
+    const box = await testRelaybox({
+      url: await administrator(`CREATEDB CREATEROLE ${inherit}`),
+      logins: true,
+    });
+    const pool = new pg.Pool({ connectionString: box.url, idleTimeoutMillis: 0 }).on('error', () => {});
+    onTestFinished(() => pool.end());
+    await pool.query('SELECT');
+    await box.close();
+    expect(await rolesOf(box.url)).toEqual([]);
+  },
+);
+
+test("a box closes if logins.roles lists the server's login", async () => {
+  const server = await administrator('SUPERUSER');
+  const box = await testRelaybox({ url: server, logins: { roles: [new URL(server).username] } });
   await box.close();
   expect(await rolesOf(box.url)).toEqual([]);
 });
