@@ -3,7 +3,7 @@
  * and on RDS. But the owner on Supabase and Neon has `BYPASSRLS`, so the same view shows every tenant's rows there.
  *
  * A definer function leaks in the same way. It is not refused, because the catalog seldom knows which tables it reads, and
- * many such functions are meant to bypass a policy.
+ * many such functions are meant to bypass a policy. Nor is a view on an extension's table, which the application cannot change.
  */
 import type { Database } from '../../driver/database.ts';
 import { shielded } from '../../driver/execute.ts';
@@ -33,6 +33,7 @@ readable AS (
 SELECT DISTINCT view::regclass::text AS view, owner::regrole::text AS owner, source::regclass::text AS table
 FROM readable JOIN owner_reads USING (view) JOIN pg_class t ON t.oid = source JOIN pg_roles r ON r.oid = owner
 WHERE relrowsecurity AND relforcerowsecurity AND (rolsuper OR rolbypassrls)
+  AND NOT EXISTS (SELECT FROM pg_depend WHERE (classid, objid, deptype) = (t.tableoid, t.oid, 'e'))
 ORDER BY 1, 3`;
 
 /** The views that show these logins every row of a forced table, directly or behind another view. */

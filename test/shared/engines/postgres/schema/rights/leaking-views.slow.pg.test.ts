@@ -52,6 +52,12 @@ test.runIf(version >= 15)(
   },
 );
 
+test("a view on an extension's own table is not refused", async () => {
+  await sql('master', 'CREATE VIEW shown AS TABLE members');
+  await sql('postgres', 'ALTER EXTENSION plpgsql ADD TABLE members');
+  await expect(deploy({ tables: ['shown'] })).resolves.toEqual([]);
+});
+
 test('a view of an ordinary owner is not refused, and obeys', async () => {
   await sql('postgres', 'ALTER ROLE master NOBYPASSRLS');
   await sql('master', 'CREATE VIEW shown AS TABLE hidden.active');
