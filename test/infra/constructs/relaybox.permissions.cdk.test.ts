@@ -223,6 +223,10 @@ describe('cdk-nag', () => {
     expect(findings(secured().stack)).toEqual([]);
   });
 
+  it('finds nothing in the helper function of logins.roles', () => {
+    expect(findings(secured({ logins: { roles: ['gate'] } }).stack)).toEqual([]);
+  });
+
   it('still reports wildcards that you grant to a handler', () => {
     const { stack, relaybox } = secured();
     relaybox.handlers[0]?.function.addToRolePolicy(
