@@ -27,7 +27,7 @@ async function otherRoles(source: Database, user: string, listed: readonly strin
 
 /**
  * Takes back the migration's own grant. From PostgreSQL 16, each grantor has a membership of its own, and a REVOKE leaves
- * the others. Before, there is one membership, which keeps its first grantor, and which a REVOKE removes whoever made it.
+ * the others. Before, there is one membership, which keeps its first grantor, and which any REVOKE removes.
  */
 async function revokeRole(source: Database, names: Names, user: string, role: string): Promise<void> {
   const actAsOwner = await actAsOwnerSql(shielded(source), names);
