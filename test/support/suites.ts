@@ -19,7 +19,7 @@ import { testsIn } from './tiers.ts';
 
 const PLANS = /(plans\.|\/growth\/|\/floors\.)(.*\.)?pg\.test\.ts$/;
 /** The catalog and the rules for roles differ between versions. Each of these files starts a server of its own. */
-const RIGHTS = /(\/rights\/|\/file-rights\.|\/admin-option\.).*pg\.test\.ts$/;
+const RIGHTS = /(\/rights\/|\/file-rights\.|\/admin-option\.|\/memberships\.).*pg\.test\.ts$/;
 const OTHER_VERSIONS = 'test/plans/global-install.ts';
 
 const noMetadata = { AWS_EC2_METADATA_DISABLED: 'true' };

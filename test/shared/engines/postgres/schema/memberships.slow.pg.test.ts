@@ -1,12 +1,12 @@
 /** `test/upgrade/roles.slowest.test.ts` shows when a deployment sends `formerRoles`. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { postgresAdmin } from '../../../../../../shared/engines/postgres/admin.ts';
-import { migrateFor } from '../../../../../../shared/lambda/functions/migrate.ts';
-import { closeConnections } from '../../../../../../shared/lambda/runtime/connections.ts';
-import { readSettings } from '../../../../../../shared/lambda/settings/environment.ts';
-import { master } from '../../../../../support/rds-like.ts';
-import { EVERYTHING, startRightsServer } from '../../../../../support/rights.ts';
-import { serveSecrets } from '../../../../../support/secrets-manager.ts';
+import { postgresAdmin } from '../../../../../shared/engines/postgres/admin.ts';
+import { migrateFor } from '../../../../../shared/lambda/functions/migrate.ts';
+import { closeConnections } from '../../../../../shared/lambda/runtime/connections.ts';
+import { readSettings } from '../../../../../shared/lambda/settings/environment.ts';
+import { master } from '../../../../support/rds-like.ts';
+import { EVERYTHING, startRightsServer } from '../../../../support/rights.ts';
+import { serveSecrets } from '../../../../support/secrets-manager.ts';
 
 const { sql, urlOf, rightsOn } = await startRightsServer();
 
