@@ -18,6 +18,6 @@ export interface Remembered {
   /** Set once a claimed message has had a tenant. */
   hasTenants?: true;
   slowTenants?: SlowTenants;
-  /** Set until a claim has told the store. */
+  /** @internal Set until a claim has told the store. */
   passedOver?: TenantRequest['passedOver'];
 }
