@@ -197,6 +197,21 @@ test.each(['INHERIT', 'NOINHERIT'])(
   },
 );
 
+test('without a superuser, a box waits for a session that it may not end, as that of autovacuum', async () => {
+  const server = await administrator('CREATEDB');
+  const box = await testRelaybox({ url: server });
+  const name = new URL(box.url).pathname.slice(1);
+  const visitor = await new pg.Client(new URL(name, url).href).connect();
+  onTestFinished(() => visitor.end());
+  const refused = `SELECT FROM pg_stat_activity WHERE state = 'idle' AND starts_with(query, 'DROP DATABASE ${name}')`;
+  const leave = async () => {
+    await expect.poll(() => onServer(refused)).not.toEqual([]);
+    await visitor.end();
+  };
+  await Promise.all([box.close(), leave()]);
+  expect(await onServer(`SELECT FROM pg_database WHERE datname = '${name}'`)).toEqual([]);
+});
+
 test("a box closes if logins.roles lists the server's login", async () => {
   const server = await administrator('SUPERUSER');
   const box = await testRelaybox({ url: server, logins: { roles: [new URL(server).username] } });
